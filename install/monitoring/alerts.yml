@@ -56,13 +56,21 @@ groups:
 
       - alert: DougongReplicaLagging
         expr: |
-          max by (job, peer) (dougong_replica_lag_entries{role="voter"}) > 1000
+          max by (job, peer) (dougong_replica_lag_seconds{role="voter"}) > 2
           or max by (job, peer) (dougong_peer_stalled_groups) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.peer }} of {{ $labels.job }} lags behind its leaders."
           description: Check its disk and its network. `dougong drain` moves its replicas away.
+
+      - alert: DougongLinkFull
+        expr: dougong_peer_link_full_seconds > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The link from {{ $labels.instance }} to node {{ $labels.peer }} is full."
+          description: Write less or widen the link. During a copy, lower --snapshot-rate.
 
       # A rolling restart has left the window before the alert fires.
       - alert: DougongFrequentElections

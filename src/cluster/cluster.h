@@ -100,6 +100,7 @@ enum report_kind {
     REPORT_SIZES,
     REPORT_STALLS,
     REPORT_DISTANCES,
+    REPORT_LAGS,
     REPORT_KIND_COUNT
 };
 
@@ -491,6 +492,16 @@ struct distance_report cluster_distances(const struct cluster *c, uint32_t numbe
 bool cluster_is_remote(const struct cluster *c, uint32_t number);
 /* Counts the groups that this node leads although it is far, or outside the leader zone. */
 uint32_t cluster_misplaced_groups(const struct cluster *c);
+
+/* lags.c */
+struct node_lag {
+    uint32_t ms;       /* the longest replica_lag_ms of a node's replicas */
+    uint32_t voter_ms; /* the longest of those that vote */
+};
+/* Fills out[number] for the groups that this node leads. */
+void cluster_lags_of_followers(const struct cluster *c, struct node_lag out[LIMIT_NODES + 1]);
+/* Returns that node's longest lag in the reports of all leaders. */
+uint32_t cluster_lag_ms(const struct cluster *c, uint32_t number);
 
 /* stall_exchange.c: Returns in how many groups the reports have that node as stalled. */
 uint32_t cluster_stalled_groups(const struct cluster *c, uint32_t number);

@@ -145,6 +145,7 @@ enum map_message {
     MAP_MESSAGE_PROBED = 20,
     MAP_MESSAGE_GIVE_WAY = 21, /* An older cluster has the addresses of this one. */
     MAP_MESSAGE_DISTANCES = 22,
+    MAP_MESSAGE_LAGS = 23,
 };
 #define MAP_MESSAGE_HEAD_BYTES 2u
 void cluster_map_message_start(struct buf *out, enum map_message type);
@@ -290,6 +291,8 @@ struct space_figures;
 void cluster_load_create(struct cluster *c);
 size_t cluster_load_measure(struct cluster *c, struct buf *report);
 MUST_CHECK enum status cluster_load_take(struct cluster *c, uint32_t from, struct bytes body);
+size_t cluster_lags_measure(struct cluster *c, struct buf *report);
+MUST_CHECK enum status cluster_lags_take(struct cluster *c, uint32_t from, struct bytes body);
 size_t cluster_stalls_measure(struct cluster *c, struct buf *report);
 MUST_CHECK enum status cluster_stalls_take(struct cluster *c, uint32_t from, struct bytes body);
 void cluster_sizes_create(struct cluster *c);

@@ -35,6 +35,7 @@ cluster_lib = static_library(
         'members/refusal.c',
         'members/stand_ins.c',
         'reports/distances.c',
+        'reports/lags.c',
         'reports/load.c',
         'reports/load_report.c',
         'reports/reports.c',

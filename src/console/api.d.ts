@@ -73,6 +73,8 @@ interface Member {
   host: string;
   disk_free_bytes: number | null;
   disk_total_bytes: number | null;
+  round_trip_ms: number | null;
+  lag_seconds: number | null;
 }
 
 interface Group {

@@ -62,6 +62,8 @@ check_fn check_awaiting_restore, check_lock_delay, check_clients_paused, check_l
 check_fn check_not_formed, check_majority_lost, check_no_leader, check_loading, check_tree_closed,
     check_node_down, check_node_joining, check_node_silent, check_link_down, check_no_spare,
     check_replica_lags, check_port_unreachable, check_peer_unreachable, check_second_cluster;
+/* checks_links.c; the second is a part of check_replica_lags. */
+check_fn check_link_full, add_voters_behind_in_time;
 /* checks_machines.c */
 check_fn check_disk_full, check_disk_filling, check_disk_slow, check_clock_skew,
     check_time_disputed, check_time_ahead, check_mixed_builds, check_shared_host, check_certificate;

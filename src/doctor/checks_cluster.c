@@ -354,5 +354,6 @@ void check_replica_lags(const struct exam *e, struct finding *f)
     if (exam_needs_nodes(e, f)) {
         f->severity = SEVERITY_BROKEN;
     }
+    add_voters_behind_in_time(e, f);
     add_nodes_behind(e, f);
 }

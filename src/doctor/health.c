@@ -4,6 +4,7 @@
 #include "base/limits.h"
 
 #define PEER_BYTES ((size_t)4)
+#define LINK_BYTES ((size_t)16)
 #define REPLICA_BYTES ((size_t)12)
 
 void health_add_peer(struct buf *peers, struct health_peer peer)
@@ -12,6 +13,15 @@ void health_add_peer(struct buf *peers, struct health_peer peer)
     encode_u8(&e, peer.is_heard);
     encode_u8(&e, peer.level);
     encode_u16(&e, peer.stalled_groups);
+}
+
+void health_add_link(struct buf *links, struct health_link link)
+{
+    struct encoder e = encoder_append(links, LINK_BYTES);
+    encode_u32(&e, (uint32_t)MIN(link.round_trip_us, UINT32_MAX));
+    encode_u32(&e, (uint32_t)MIN(link.full_ms, UINT32_MAX));
+    encode_u32(&e, (uint32_t)MIN(link.kbit_per_s, UINT32_MAX));
+    encode_u32(&e, (uint32_t)MIN(link.voter_lag_ms, UINT32_MAX));
 }
 
 void health_add_replica(struct buf *replicas, struct health_replica replica)
@@ -39,6 +49,7 @@ void health_write(const struct health *h, struct buf *out)
     buf_append_sized(out, h->hot_key);
     buf_append_sized(out, h->peers);
     buf_append_sized(out, h->replicas);
+    buf_append_sized(out, h->links);
 }
 
 static uint64_t decode_figure(struct decoder *d)
@@ -74,6 +85,7 @@ enum status health_read(struct bytes bytes, struct health *out)
     out->hot_key = decode_records(&d, 1, LIMIT_HOT_KEY_BYTES);
     out->peers = decode_records(&d, PEER_BYTES, LIMIT_NODES);
     out->replicas = decode_records(&d, REPLICA_BYTES, LIMIT_GROUPS + 1);
+    out->links = d.rest.size > 0 ? decode_records(&d, LINK_BYTES, LIMIT_NODES) : d.rest;
     decoder_require(&d, out->figures[HEALTH_NODE] >= 1 && out->figures[HEALTH_NODE] <= LIMIT_NODES);
     return d.has_failed ? STATUS_MALFORMED : STATUS_OK;
 }
@@ -88,6 +100,19 @@ struct health_peer health_peer(const struct health *h, uint32_t node)
     peer.level = decode_u8(&d);
     peer.stalled_groups = decode_u16(&d);
     return peer;
+}
+
+struct health_link health_link(const struct health *h, uint32_t node)
+{
+    struct health_link link;
+    struct decoder d = decoder_of(h->links);
+    ensure(node >= 1);
+    (void)decode_bytes(&d, (node - 1) * LINK_BYTES);
+    link.round_trip_us = decode_u32(&d);
+    link.full_ms = decode_u32(&d);
+    link.kbit_per_s = decode_u32(&d);
+    link.voter_lag_ms = decode_u32(&d);
+    return link;
 }
 
 bool health_next_replica(struct bytes *inout_replicas, struct health_replica *out)

@@ -81,6 +81,7 @@ struct health {
     struct bytes hot_key;  /* empty if it is too long, or the asker may not see it */
     struct bytes peers;    /* health_peer records, for the nodes from 1 on */
     struct bytes replicas; /* health_replica records */
+    struct bytes links;    /* health_link records, for the nodes from 1 on */
 };
 
 /* This is what the reporter knows of a node, which may be itself. */
@@ -90,6 +91,14 @@ struct health_peer {
     uint16_t stalled_groups;
 };
 
+/* This is what the reporter has measured of its way to a node. Each is sent as 32 bits at most. */
+struct health_link {
+    uint64_t round_trip_us;
+    uint64_t full_ms;
+    uint64_t kbit_per_s;
+    uint64_t voter_lag_ms; /* the longest in the groups that the reporter leads */
+};
+
 struct health_replica {
     uint16_t group;
     uint16_t leaderless_ms; /* for how long it has known no leader; it stops at its maximum */
@@ -97,13 +106,15 @@ struct health_replica {
 };
 
 void health_add_peer(struct buf *peers, struct health_peer peer);
+void health_add_link(struct buf *links, struct health_link link);
 void health_add_replica(struct buf *replicas, struct health_replica replica);
 void health_write(const struct health *h, struct buf *out);
 
 /* Accepts figures and sections that a newer build has added. The node's number is in range. */
 MUST_CHECK enum status health_read(struct bytes bytes, struct health *out);
-/* Returns zeros for a node that the reporter does not know. */
+/* These return zeros for a node that the reporter does not know. */
 struct health_peer health_peer(const struct health *h, uint32_t node);
+struct health_link health_link(const struct health *h, uint32_t node);
 /* Returns false after the last. The group may be any number. */
 bool health_next_replica(struct bytes *inout_replicas, struct health_replica *out);
 

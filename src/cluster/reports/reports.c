@@ -20,6 +20,7 @@ static const struct kind {
     {MAP_MESSAGE_SIZES, sizeof(struct disk_use), 30, 0, cluster_sizes_measure, cluster_sizes_take},
     {MAP_MESSAGE_STALLS, 0, 1, STALL_REPORT_TICKS, cluster_stalls_measure, cluster_stalls_take},
     {MAP_MESSAGE_DISTANCES, 0, 30, 0, cluster_distances_measure, cluster_distances_take},
+    {MAP_MESSAGE_LAGS, 0, 1, STALL_REPORT_TICKS, cluster_lags_measure, cluster_lags_take},
 };
 
 static struct bytes empty_report(enum report_kind k)
@@ -71,7 +72,7 @@ static bool understands(const struct cluster *c, enum report_kind k, uint32_t nu
 {
     return (k == REPORT_LOAD && c->map->epoch > 0) ||
            (k == REPORT_SIZES && c->level >= LEVEL_SPLITS) ||
-           (k == REPORT_DISTANCES && c->level >= LEVEL_LINKS) ||
+           ((k == REPORT_DISTANCES || k == REPORT_LAGS) && c->level >= LEVEL_LINKS) ||
            (k == REPORT_STALLS && peers_level(c->peers, number) >= LEVEL_STALLS);
 }
 

@@ -454,6 +454,22 @@ static void write_known(struct buf *reply,
     resp_write_null(reply, resp);
 }
 
+static void write_thousandths(struct buf *reply,
+                              int resp,
+                              const char *name,
+                              bool is_known,
+                              uint64_t value)
+{
+    char text[sizeof "18446744073709551.615"];
+    resp_write_bulk(reply, bytes_of_text(name));
+    if (!is_known) {
+        resp_write_null(reply, resp);
+        return;
+    }
+    (void)snprintf(text, sizeof text, "%" PRIu64 ".%03" PRIu64, value / 1000, value % 1000);
+    resp_write_double_text(reply, resp, bytes_of_text(text));
+}
+
 static void write_nodes(struct buf *reply, const char *name, const struct cluster_node_list *list)
 {
     resp_write_bulk_text(reply, name);
@@ -492,7 +508,7 @@ void cluster_write_status(struct buf *reply, int resp, const struct cluster_stat
 void cluster_write_node(struct buf *reply, int resp, const struct cluster_node *node)
 {
     bool has_sizes = node->disk_total_bytes > 0;
-    resp_write_map(reply, resp, 18);
+    resp_write_map(reply, resp, 20);
     write_number(reply, "node", node->node);
     resp_field_text(reply, "peer", node->peer);
     resp_field_text(reply, "client", node->client);
@@ -511,6 +527,8 @@ void cluster_write_node(struct buf *reply, int resp, const struct cluster_node *
     write_known(reply, resp, "disk_total_bytes", has_sizes, node->disk_total_bytes);
     write_flag(reply, resp, "preferred", node->is_preferred);
     write_flag(reply, resp, "non_voting", node->is_non_voting);
+    write_thousandths(reply, resp, "round_trip_ms", node->has_round_trip, node->round_trip_us);
+    write_thousandths(reply, resp, "lag_seconds", node->has_lag, node->lag_ms);
 }
 
 void cluster_write_group(struct buf *reply, int resp, const struct cluster_group *group)

@@ -76,6 +76,10 @@ struct cluster_node {
     uint64_t bytes; /* of its copies before compression */
     uint64_t disk_free_bytes;
     uint64_t disk_total_bytes; /* If it is 0, all three are unknown. */
+    bool has_round_trip;
+    bool has_lag;
+    uint64_t round_trip_us; /* from this node */
+    uint64_t lag_ms;
 };
 
 struct cluster_group {

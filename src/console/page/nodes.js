@@ -1,7 +1,7 @@
 // Shows the nodes, and gives each the color that it has everywhere on the page.
 
 import { h, table } from "./dom.js";
-import { bytes, count, millis, percent } from "./format.js";
+import { bytes, count, micros, millis, percent } from "./format.js";
 import { rate, samples, vitals } from "./history.js";
 import { selected } from "./state.js";
 
@@ -59,6 +59,8 @@ export function nodesView(members) {
       ["Node", "", nameOf],
       ["State", "", stateOf],
       ["Leads", "number", (m) => `${m.leads} of ${m.replicas}`],
+      ["Distance", "number", (m) => micros(1e3 * (m.round_trip_ms ?? Number.NaN))],
+      ["Lag", "number", (m) => millis(1e3 * (m.lag_seconds ?? Number.NaN))],
       ["Cmd/s", "number", (m) => count(rateOf(m, "commands"))],
       ["Clients", "number", (m) => count(vitals.get(m.node)?.clients)],
       ["CPU", "number", (m) => percent((100 * rateOf(m, "cpu_us")) / 1e6)],

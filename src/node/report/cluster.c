@@ -128,6 +128,14 @@ static void count_groups(struct node *node, struct cluster_node *row)
     }
 }
 
+static void measure_times(const struct node *node, struct cluster_node *row)
+{
+    row->round_trip_us = peers_link(node->peers, row->node)->round_trip_us;
+    row->has_round_trip = row->is_self || (row->is_connected && row->round_trip_us > 0);
+    row->lag_ms = cluster_lag_ms(&node->cluster, row->node);
+    row->has_lag = node->cluster.level >= LEVEL_LINKS && map_has_node(node->cluster.map, row->node);
+}
+
 static void write_nodes(struct node *node, int resp, struct buf *reply)
 {
     resp_write_array(reply, node->cluster.map->node_count);
@@ -156,6 +164,7 @@ static void write_nodes(struct node *node, int resp, struct buf *reply)
             .is_disk_full = cluster_is_disk_full(&node->cluster, n),
         };
         count_groups(node, &row);
+        measure_times(node, &row);
         cluster_write_node(reply, resp, &row);
         buf_deinit(&client);
     }

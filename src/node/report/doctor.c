@@ -13,6 +13,7 @@
 
 /* Only writes renew the pace of a disk, so an idle node would show one hiccup for ever. */
 #define PACE_KEPT_US (30 * SECOND_US)
+#define LINK_SILENT_US (2 * MS_US * PEER_KEEPALIVE_MS)
 
 static uint64_t uptime_ms(const struct node *node)
 {
@@ -153,6 +154,24 @@ static void list_peers(const struct cluster *c, struct buf *out)
     }
 }
 
+/* Messages also wait for a node that hangs, but that is not the fault of the link. */
+static void list_links(const struct cluster *c, struct buf *out)
+{
+    struct node_lag lags[LIMIT_NODES + 1];
+    cluster_lags_of_followers(c, lags);
+    for (uint32_t n = 1; n <= c->map->node_count; n++) {
+        const struct peer_link *measured = peers_link(c->peers, n);
+        bool is_moving = env_now_us(c->env) < peers_heard_us(c->peers, n) + LINK_SILENT_US;
+        struct health_link link = {
+            .round_trip_us = measured->round_trip_us,
+            .full_ms = is_moving ? measured->full_ms : 0,
+            .kbit_per_s = measured->bytes_per_s * 8 / 1000,
+            .voter_lag_ms = lags[n].voter_ms,
+        };
+        health_add_link(out, link);
+    }
+}
+
 static void list_replicas(const struct node *node, struct buf *out)
 {
     group_set_each(g, &node->held) {
@@ -172,6 +191,7 @@ void node_report_health(void *owner, struct buf *out)
     struct health h = {.version = bytes_of_text(DOUGONG_VERSION)};
     struct buf peers = buf_empty(MIB);
     struct buf replicas = buf_empty(MIB);
+    struct buf links = buf_empty(MIB);
     h.figures[HEALTH_NODE] = c->identity.number;
     h.figures[HEALTH_LEVEL] = c->options.level_newest;
     h.figures[HEALTH_IS_FORMED] = bootstrap_is_formed(&c->bootstrap);
@@ -193,11 +213,14 @@ void node_report_health(void *owner, struct buf *out)
     note_hot_key(node, &h);
     list_peers(c, &peers);
     list_replicas(node, &replicas);
+    list_links(c, &links);
     h.peers = buf_bytes(&peers);
     h.replicas = buf_bytes(&replicas);
+    h.links = buf_bytes(&links);
     health_write(&h, out);
     buf_deinit(&peers);
     buf_deinit(&replicas);
+    buf_deinit(&links);
 }
 
 /* ---- the reports of all nodes ---------------------------------------------------------------- */

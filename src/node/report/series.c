@@ -146,31 +146,48 @@ static bool is_replaced(const struct engine_config *config, uint64_t id)
     return false;
 }
 
-static void write_lags(const struct replica *leader, struct exposition *e)
+typedef uint64_t lag_fn(const struct replica *leader, uint64_t id);
+
+static void write_group_lags(const struct replica *leader, lag_fn *lag_of, struct exposition *e)
 {
     struct engine_config config;
     replica_config(leader, &config);
-    uint64_t committed = replica_commit_index(leader);
     for (unsigned i = 0; i < config.count; i++) {
         uint64_t id = config.members[i].id;
         if (id != replica_id(leader) && !is_replaced(&config, id)) {
-            uint64_t match = replica_match(leader, id);
             exposition_label_number(e, "group", replica_group(leader));
             exposition_label_number(e, "peer", replica_node(id));
             exposition_label(e, "role", config.members[i].is_voter ? "voter" : "learner");
-            exposition_value(e, committed > match ? committed - match : 0);
+            exposition_value(e, lag_of(leader, id));
         }
     }
 }
 
-void series_lags(const struct readings *r, struct exposition *e)
+static void write_lags(const struct readings *r, lag_fn *lag_of, struct exposition *e)
 {
     for (uint32_t g = 0; g < node_group_count(r->node); g++) {
         const struct replica *replica = r->node->groups[g].replica;
         if (replica != NULL && replica_is_leader(replica)) {
-            write_lags(replica, e);
+            write_group_lags(replica, lag_of, e);
         }
     }
+}
+
+static uint64_t lag_entries(const struct replica *leader, uint64_t id)
+{
+    uint64_t committed = replica_commit_index(leader);
+    uint64_t match = replica_match(leader, id);
+    return committed > match ? committed - match : 0;
+}
+
+void series_lags(const struct readings *r, struct exposition *e)
+{
+    write_lags(r, lag_entries, e);
+}
+
+void series_lag_times(const struct readings *r, struct exposition *e)
+{
+    write_lags(r, replica_lag_ms, e);
 }
 
 static void count_move(void *ctx, const struct move *m)
@@ -198,6 +215,27 @@ void series_connected(const struct readings *r, struct exposition *e)
             exposition_value(e, cluster_reaches(c, n));
         }
     }
+}
+
+static void write_links(const struct readings *r, struct exposition *e, bool is_fullness)
+{
+    for (uint32_t n = 1; n <= r->node->cluster.map->node_count; n++) {
+        const struct peer_link *link = peers_link(r->node->peers, n);
+        if (link->connection != 0 && link->round_trip_us > 0) {
+            exposition_label_number(e, "peer", n);
+            exposition_value(e, is_fullness ? link->full_ms : link->round_trip_us);
+        }
+    }
+}
+
+void series_round_trips(const struct readings *r, struct exposition *e)
+{
+    write_links(r, e, false);
+}
+
+void series_full_links(const struct readings *r, struct exposition *e)
+{
+    write_links(r, e, true);
 }
 
 void series_stalled(const struct readings *r, struct exposition *e)

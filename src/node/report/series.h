@@ -20,8 +20,11 @@ void series_errors(const struct readings *r, struct exposition *e);
 void series_keys(const struct readings *r, struct exposition *e);
 void series_expiring(const struct readings *r, struct exposition *e);
 void series_lags(const struct readings *r, struct exposition *e);
+void series_lag_times(const struct readings *r, struct exposition *e);
 void series_moves(const struct readings *r, struct exposition *e);
 void series_connected(const struct readings *r, struct exposition *e);
+void series_round_trips(const struct readings *r, struct exposition *e);
+void series_full_links(const struct readings *r, struct exposition *e);
 void series_stalled(const struct readings *r, struct exposition *e);
 
 #endif

@@ -69,15 +69,28 @@ tests:
   - name: ReplicaLagging
     interval: 1m
     input_series:
-      - series: dougong_replica_lag_entries{peer="3",role="voter",job="dougong-good"}
-        values: 10x60
-      - series: dougong_replica_lag_entries{peer="3",role="voter",job="dougong-bad"}
-        values: 5000x60
+      - series: dougong_replica_lag_seconds{peer="3",role="voter",job="dougong-good"}
+        values: 0.5x60
+      - series: dougong_replica_lag_seconds{peer="3",role="voter",job="dougong-bad"}
+        values: 5x60
     promql_expr_test:
       - expr: count by (job, alertname) (ALERTS{alertstate="firing"})
         eval_time: 20m
         exp_samples:
           - {labels: '{job="dougong-bad",alertname="DougongReplicaLagging"}', value: 1}
+
+  - name: LinkFull
+    interval: 1m
+    input_series:
+      - series: dougong_peer_link_full_seconds{peer="3",job="dougong-good"}
+        values: 0x10 0+60x50
+      - series: dougong_peer_link_full_seconds{peer="3",job="dougong-bad"}
+        values: 0+60x60
+    promql_expr_test:
+      - expr: count by (job, alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{job="dougong-bad",alertname="DougongLinkFull"}', value: 1}
 
   - name: FrequentElections
     interval: 1m

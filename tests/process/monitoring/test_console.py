@@ -82,7 +82,7 @@ def check_markup_stays_text(page: Page, node: Member) -> None:
         wait_for("#locks", f"lock{MARKUP}holder{MARKUP}")
         page.do("press", "#locks button", "Enter")
         wait_for("#locks .queue", f"waiter{MARKUP}")
-    check_says(page.text("#nodes"), "<img>")
+    check_says(page.text("#nodes"), "<img>", "Lag", "0 µs")
     check_eq(page.count("main img"), 0, "elements made of names")
     check_eq(page.count("#locks button:focus"), 1, "the focus after some polls")
 

@@ -15,11 +15,13 @@ import released
 from certificates import TlsNode, must, node_files, tool
 from clocks import Clocks
 from cluster import Cluster, keys_of_all_groups, shared_cluster
+from distant import Distant
 from lib import BINARY, Server, check, check_eq, long, run, temp_dir, wait_until
 from load import Load
-from members import Facts, Members, check_says, facts_of
+from members import Dataset, Facts, Members, check_says, facts_of
 from small_disk import Disk
 from monitoring.test_health import HangingCluster, follower_of, wait_healthy, write
+from monitoring.test_metrics import scrape
 from replication.test_leader import SlowCluster
 from starting.test_three_machines import isolated, machines_folder
 
@@ -119,6 +121,34 @@ def test_a_healthy_cluster_under_load_has_no_finding() -> None:
     writes = sum(row["writes"] for row in vitals)
     check(writes >= 9000, f"{writes} writes are counted")
     check_eq(sum(sum(row["write_latency"]) for row in vitals), writes, "writes with a latency")
+
+
+def test_a_far_voter_behind_a_thin_link() -> None:
+    with Distant(3, groups=1) as cluster:
+        leader = cluster.start().leader()
+        near, far = (node for node in cluster.nodes if node is not leader)
+
+        def shown(field: str) -> float:
+            time.sleep(POLL_SECONDS)
+            rows = json.loads(must(BINARY, "nodes", "--json", "--connect", near.address()))
+            return float(rows[far.number - 1][field] or 0)
+
+        for node in leader, near:
+            cluster.relay.link(node.number, far.number, 70, mbit=1)
+        wait_until(lambda: shown("round_trip_ms") >= 70, WAIT_SECONDS, "the distance")
+        check("link-full" not in by_verb(near), "a link that is only long counts as full")
+        Dataset(leader, 100, 100_000)
+        full = await_finding(near, "link-full", "warning", [leader.number])
+        check_says(full["what"], f"link to node {far.number}")
+        await_finding(near, "replica-lags", "warning", [far.number])
+        wait_until(lambda: shown("lag_seconds") >= 2, WAIT_SECONDS, "the lag, at a follower")
+        values, peer = scrape(leader), f'peer="{far.number}"'
+        check(values[f'replica_lag_seconds{{group="1",{peer},role="voter"}}'] >= 2, "the lag")
+        check(values[f"peer_round_trip_seconds{{{peer}}}"] > 0, "the distance")
+        check(values[f"peer_link_full_seconds{{{peer}}}"] > 0, "the full link")
+        cluster.links(0)
+        wait_until(lambda: shown("lag_seconds") == 0, WAIT_SECONDS, "it has caught up")
+        await_none(near)
 
 
 def test_work_across_groups() -> None:

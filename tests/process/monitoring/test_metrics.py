@@ -176,7 +176,7 @@ def test_a_dead_leader_shows_as_an_election_and_as_lag():
 
     wait_until(lambda: any(lags()), SECONDS, "a lag")
     dead.start()
-    wait_until(lambda: lags() == [0] * 4, SECONDS, "four followers without a lag")
+    wait_until(lambda: lags() == [0] * 8, SECONDS, "four followers without a lag of either kind")
 
 
 def test_only_a_good_backup_is_remembered_by_all_nodes():

@@ -294,20 +294,23 @@ TEST(nodes_golden)
         .disk_free_bytes = 2,
         .disk_total_bytes = 3,
         .is_preferred = true,
+        .has_round_trip = true,
+        .round_trip_us = 70012,
     };
     struct buf out;
     buf_init(&out, REPLY_BYTES_MAX);
     resp_write_array(&out, 1);
     cluster_write_node(&out, 2, &node);
     check_reply(&out,
-                "*1\r\n*36\r\n$4\r\nnode\r\n:1\r\n$4\r\npeer\r\n$3\r\nh:2\r\n"
+                "*1\r\n*40\r\n$4\r\nnode\r\n:1\r\n$4\r\npeer\r\n$3\r\nh:2\r\n"
                 "$6\r\nclient\r\n$0\r\n\r\n$4\r\nself\r\n:1\r\n$9\r\nconnected\r\n:0\r\n"
                 "$5\r\nleads\r\n:4\r\n$8\r\nreplicas\r\n:17\r\n$9\r\ndisk_full\r\n:1\r\n"
                 "$5\r\nstate\r\n$6\r\nmember\r\n$6\r\nhealth\r\n$2\r\nup\r\n"
                 "$4\r\nzone\r\n$1\r\nz\r\n$4\r\nhost\r\n$1\r\nh\r\n$6\r\nweight\r\n:7\r\n"
                 "$5\r\nbytes\r\n:1\r\n$15\r\ndisk_free_bytes\r\n:2\r\n"
                 "$16\r\ndisk_total_bytes\r\n:3\r\n"
-                "$9\r\npreferred\r\n:1\r\n$10\r\nnon_voting\r\n:0\r\n");
+                "$9\r\npreferred\r\n:1\r\n$10\r\nnon_voting\r\n:0\r\n"
+                "$13\r\nround_trip_ms\r\n$6\r\n70.012\r\n$11\r\nlag_seconds\r\n$-1\r\n");
 }
 
 TEST(groups_golden)

@@ -21,6 +21,7 @@ struct story {
     uint32_t behind;
     uint16_t leaderless_ms;
     uint16_t stalled_groups;
+    struct health_link link; /* from the first node to them */
     bool is_silent;
     bool is_unheard;
     bool is_filling;
@@ -51,6 +52,7 @@ static void write_report(const struct story *s, uint32_t node, struct buf *out)
     struct health_replica replica = {.group = 1, .applied = APPLIED};
     struct buf peers;
     struct buf replicas;
+    struct buf links = buf_empty(KIB);
     buf_init(&peers, KIB);
     buf_init(&replicas, KIB);
     if (is_about(s, node)) {
@@ -59,6 +61,7 @@ static void write_report(const struct story *s, uint32_t node, struct buf *out)
         replica.leaderless_ms = s->leaderless_ms;
     }
     for (uint32_t n = 1; n <= NODES; n++) {
+        health_add_link(&links, node == 1 && is_about(s, n) ? s->link : (struct health_link){0});
         health_add_peer(&peers,
                         (struct health_peer){n == node || !is_about(s, n) || !s->is_unheard,
                                              LEVEL_NEWEST,
@@ -68,7 +71,9 @@ static void write_report(const struct story *s, uint32_t node, struct buf *out)
     h.figures[HEALTH_NODE] = node;
     h.peers = buf_bytes(&peers);
     h.replicas = buf_bytes(&replicas);
+    h.links = buf_bytes(&links);
     health_write(&h, out);
+    buf_deinit(&links);
     buf_deinit(&peers);
     buf_deinit(&replicas);
 }
@@ -238,8 +243,10 @@ TEST(a_report_may_grow_but_not_be_cut_or_name_any_node)
     write_report(&(struct story){.figure = HEALTH_READS, .value = UINT64_MAX},
                  LIMIT_NODES,
                  &report);
+    CHECK(health_read(buf_bytes(&report), &h) == STATUS_OK);
+    size_t older_size = report.size - sizeof(uint32_t) - h.links.size; /* Such a build has none. */
     for (size_t size = 0; size < report.size; size++) {
-        CHECK(health_read(bytes_of(report.data, size), &h) == STATUS_MALFORMED);
+        CHECK_EQ(health_read(bytes_of(report.data, size), &h) == STATUS_OK, size == older_size);
     }
     buf_append_text(&report, "a section of a later build");
     CHECK(health_read(buf_bytes(&report), &h) == STATUS_OK);
@@ -249,4 +256,25 @@ TEST(a_report_may_grow_but_not_be_cut_or_name_any_node)
     write_report(&(struct story){0}, LIMIT_NODES + 1, &report);
     CHECK(health_read(buf_bytes(&report), &h) == STATUS_MALFORMED);
     buf_deinit(&report);
+}
+
+TEST(a_voter_lags_by_more_than_its_distance_explains)
+{
+    FINDS("0", .link = {.voter_lag_ms = 1999});
+    FINDS("1 replica-lags", .link = {.voter_lag_ms = 2000});
+    FINDS("0", .link = {.round_trip_us = 600 * MS_US, .voter_lag_ms = 2399});
+    FINDS("1 replica-lags", .link = {.round_trip_us = 600 * MS_US, .voter_lag_ms = 2400});
+    struct story down = {.is_silent = true, .is_unheard = true, .link.voter_lag_ms = 9000};
+    CHECK(strstr(found(down), "replica-lags") == NULL);
+}
+
+TEST(a_link_is_full_unless_it_is_loopback_or_its_window_still_grows)
+{
+    FINDS("0", .link = {.full_ms = 2999});
+    FINDS("1 link-full", .link = {.full_ms = 3000, .kbit_per_s = 99999});
+    FINDS("0", .link = {.round_trip_us = 999, .full_ms = 3000, .kbit_per_s = 100000});
+    FINDS("1 link-full", .link = {.round_trip_us = 1000, .full_ms = 3000, .kbit_per_s = 100000});
+    FINDS("1 link-full", .link = {.full_ms = 3000, .kbit_per_s = 100000}, .host = "other");
+    FINDS("0", .link = {.round_trip_us = 400 * MS_US, .full_ms = 6399});
+    FINDS("1 link-full", .link = {.round_trip_us = 400 * MS_US, .full_ms = 6400});
 }

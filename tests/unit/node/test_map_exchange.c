@@ -385,6 +385,24 @@ TEST(reports_of_stalls_add_up_and_run_out)
     world_stop(w);
 }
 
+TEST(the_longest_reported_lag_counts_until_it_runs_out)
+{
+    struct world *w = world_with_member();
+    struct cluster *c = &w->node->cluster;
+    CHECK_EQ(cluster_report_receive(c, REPORT_LAGS, 1, bytes_of("\2\0\0\2\0\0", 6)), STATUS_OK);
+    (void)SAY(w, "\x10\x17\2\0\0\1\0\0\xff\xff\0\3\0\0");
+    CHECK_EQ(cluster_report_receive(c, REPORT_LAGS, 2, bytes_of("\2\0", 2)), STATUS_MALFORMED);
+    CHECK_EQ(cluster_lag_ms(c, 1), 0u);
+    CHECK_EQ(cluster_lag_ms(c, 2), 512u);
+    (void)SAY(w, "\x10\x17\1\0\0\1\0\0");
+    for (unsigned i = 0; i <= STALL_REPORT_TICKS; i++) {
+        CHECK_EQ(cluster_lag_ms(c, 1), 256u);
+        cluster_reports_tick(c);
+    }
+    CHECK_EQ(cluster_lag_ms(c, 1), 0u);
+    world_stop(w);
+}
+
 TEST(a_malformed_report_changes_nothing)
 {
     static uint8_t zeros[sizeof(struct disk_use) + 11 * (MIB / 8)]; /* A section has 11 bytes. */
