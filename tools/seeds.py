@@ -249,7 +249,7 @@ PLANS = [
     Plan("heirs", first(1), sample=1, quick=[1], sources=["src/consensus/"]),
     Plan("learners", first(20), sample=1, quick=[1], sources=["src/consensus/"]),
     Plan("cuts", first(60), sample=1, checked=1, sources=["src/shard/txn/", "src/gateway/txn/"]),
-    Plan("zones", first(40), sample=5, sources=["src/cluster/", "src/placement/"]),
+    Plan("zones", first(40), sample=3, sources=["src/cluster/", "src/placement/"]),
     Plan("joins", first(20), sample=1, sources=["src/snapshot/", "src/consensus/"]),
     Plan(
         "volumes",

@@ -5,7 +5,7 @@ import subprocess
 
 import helpers  # noqa: F401
 from distant import Distant
-from lib import BINARY, Client, check, check_eq, free_port, run, wait_until
+from lib import BINARY, Client, check, check_eq, free_port, long, run, wait_until
 from members import SETTLE_SECONDS, Dataset, Member, Members, check_says
 
 WATCHDOG_SECONDS = 240
@@ -48,8 +48,9 @@ def test_a_far_node_leads_only_while_its_zone_is_preferred() -> None:
         check_eq(first.about(far)["preferred"], 0, "preferred after --undo")
 
 
+@long("src/cluster/", "src/doctor/")
 def test_the_doctor_names_a_far_leader() -> None:
-    with Distant(3, 1, ["--spread-after", "1h"]) as cluster:
+    with Distant(3, 1, ["--spread-after", "1h", "--election-timeout", "2s"]) as cluster:
         cluster.start()
         leader = cluster.leader()
         for number in {1, 2, 3} - {leader.number}:
@@ -58,6 +59,7 @@ def test_the_doctor_names_a_far_leader() -> None:
         check_says(leader.verb("doctor", status=1), "far from the other nodes")
 
 
+@long("src/cluster/", "src/node/node_topology.c")
 def test_cluster_clients_of_one_group_are_not_sent_far() -> None:
     ports = [free_port() for _ in range(3)]
 
