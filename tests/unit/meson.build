@@ -255,6 +255,7 @@ unit_tests = {
         'disk',
         'evicted_lists',
         'linearizability',
+        'full_links',
         'list_append',
         'log_stall',
         'near_leaders',
