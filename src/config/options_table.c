@@ -167,7 +167,9 @@ const struct option options_server_table[] = {
      offsetof(struct options, node.request_timeout_ms),
      .min = 100, .max = 3600000, .fallback = "5000",
      .topic = OPTION_TOPIC_TIMEOUTS,
-     .help = "how long a command may wait for a leader before an error answers it"},
+     .help = "how long a command may wait for a leader before an error answers it. The\n"
+             "default grows to 25 round trips. Unless it is set lower, commands wait up to\n"
+             "two minutes while links between nodes are full"},
     {"--busy-reply-threshold", "MS", OPTION_MILLISECONDS,
      offsetof(struct options, node.script_time_ms),
      .min = 1, .max = 86400000, .blocks = true,

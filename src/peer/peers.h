@@ -29,7 +29,7 @@
  */
 enum peer_class {
     PEER_URGENT = 0, /* small messages such as votes and read rounds */
-    PEER_LOG = 1,    /* entries and their acknowledgements */
+    PEER_LOG = 1,    /* entries */
     PEER_BULK = 2,   /* forwarded commands and replies */
     /* The number 3 is taken by PEER_FRAME_CONTROL. */
     PEER_LARGE = 4, /* large commands and replies; peers below LEVEL_FRAGMENTS get PEER_BULK */

@@ -20,6 +20,8 @@
 #define ROUTER_RESEND_DOUBLINGS_MAX 3u
 /* In one zone a run has at most this many bytes, unless its only command is larger. */
 #define ROUTER_BATCH_BYTES_MAX (1u * MIB)
+/* A run of this size passes a full window. */
+#define ROUTER_SMALL_RUN_BYTES (2u * KIB)
 /* The limit on reads per run doubles with each run and drops to MIN when reads are put back. */
 #define ROUTER_RUN_READS_MIN 16u
 #define ROUTER_RUN_READS_FIRST 512u
@@ -211,11 +213,11 @@ struct router_batch {
     bool is_large;             /* The transmission travels in the class for large messages. */
 };
 
-/* This bounds the bytes of writes that are under way to one group (window.c). */
-struct route_window {
-    uint64_t flight;         /* Invariant: the bytes of the commands in route.open. */
+/* This bounds the bytes of writes that are under way (window.c). */
+struct router_window {
+    uint64_t flight;
     uint64_t bytes;          /* 0 until it is measured */
-    uint64_t timed_sequence; /* The answer to this write measures it anew; 0 for none. */
+    uint64_t timed_sequence; /* The end of this write or round measures it anew; 0 for none. */
     uint64_t timed_flight;
     uint64_t timed_us;
 };
@@ -236,11 +238,12 @@ struct route {
     struct router_batch *starting; /* Invariant: NULL, except for its batch while a round starts. */
     uint32_t chosen;  /* Invariant: 0, except for its requests in a run that is being chosen. */
     struct list open; /* struct router_subrequest by sequence: not answered, not given up */
-    struct route_window window;
-    struct list window_blocked; /* struct router_pipeline.dirty_link: the window is full */
-    struct list waiting;        /* struct router_batch */
-    struct list waiting_link;   /* Invariant: in router.waiting_routes while batches wait. */
-    uint32_t hint;              /* the leader according to other nodes, or 0 */
+    struct router_window window; /* Invariant: its flight is the bytes of `open`. */
+    uint64_t bulk_flight;        /* the part of it for which router_is_bulk holds */
+    struct list window_blocked;  /* struct router_pipeline.dirty_link: the window is full */
+    struct list waiting;         /* struct router_batch */
+    struct list waiting_link;    /* Invariant: in router.waiting_routes while batches wait. */
+    uint32_t hint;               /* the leader according to other nodes, or 0 */
     uint32_t hints_followed;
     uint32_t member_next; /* the member to ask next if there is no local replica */
     uint32_t backoff_ms;  /* the last back-off; 0 after a success */
@@ -307,6 +310,10 @@ struct router {
     struct list staged_peers;
     struct list replying_peers;
     struct list losing_peers;
+    /* The rounds that the room above runs may concern any groups, so they share one window. */
+    struct router_window window;
+    struct list window_blocked; /* struct router_pipeline.dirty_link */
+    uint64_t admitted_last;
     struct list continuing; /* struct router_batch: its pipeline may have further writes */
     struct list in_flight;  /* struct router_batch, remote, soonest resend first */
     struct list failed;
@@ -459,6 +466,10 @@ uint64_t router_acked_watermark(const struct route *route);
 /* window.c */
 /* Returns true for a client's write, which the window may hold back and a run may go on with. */
 bool router_is_windowed(const struct router_subrequest *t);
+static inline bool router_is_bulk(const struct router_subrequest *t)
+{
+    return t->command.size > ROUTER_SMALL_RUN_BYTES && router_is_windowed(t);
+}
 /* Returns true if the write must wait until others to its group are answered. */
 bool router_window_holds(const struct router_subrequest *t);
 /* Returns how many bytes a run may have that begins with this subrequest. */
@@ -468,7 +479,11 @@ uint64_t router_part_bytes(const struct router *r, const struct route *route);
 /* Call this on a batch of writes that has just got its commands, before they are sent. */
 void router_window_sending(struct router *r, struct route *route, struct router_pipeline *pipeline);
 /* Call this when the write with timed_sequence ends. */
-void router_window_measure(struct router *r, struct route *route);
+void router_window_measure(struct router *r, struct router_window *w);
+/* Returns false, and has the pipeline wait, if the shared window has no room for this round. */
+bool router_admit_round(struct router *r, struct router_pipeline *pipeline, uint64_t bytes);
+/* Call this when a round ends that has admitted_bytes. */
+void router_release_round(struct router *r, struct router_pipeline *pipeline);
 /* Lets all writes pass until the window is measured again, so that they time out together. */
 void router_window_open(struct route *route);
 /* Sends the pipeline's next writes behind those of the batch, as far as the window allows. */

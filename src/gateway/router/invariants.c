@@ -11,6 +11,7 @@ static void route_check(const struct route *route)
     ensure(route->sequence_last - router_acked_watermark(route) < CLIENT_SESSION_WINDOW);
     ensure(list_is_empty(&route->window_blocked) || !list_is_empty(&route->open));
     ensure(list_is_empty(&route->open) == (route->window.flight == 0));
+    ensure(route->bulk_flight <= route->window.flight);
     ensure(list_is_empty(&route->waiting) || !list_is_empty(&route->waiting_link));
 }
 
@@ -68,5 +69,6 @@ void router_check(const struct router *r)
         riders_check(t->request->pipeline, t);
         span_check(&t->request->pipeline->span, b);
     }
+    ensure(list_is_empty(&r->window_blocked) || r->window.flight > 0);
     router_served_check(r);
 }

@@ -32,10 +32,10 @@ void router_return_lent(struct router *r, struct router_pipeline *pipeline, stru
     ensure(pipeline->outstanding == 0);
     list_move_all(lent, &pipeline->queue);
     list_move_all(&pipeline->queue, lent);
+    pipeline->keeps_admission = true;
+    router_pipeline_changed(r, pipeline);
     if (pipeline->is_dropped) {
         router_pipeline_drop(r, pipeline);
-    } else {
-        router_pipeline_changed(r, pipeline);
     }
 }
 

@@ -41,6 +41,10 @@ void router_pipeline_changed(struct router *r, struct router_pipeline *pipeline)
     }
     bool may_start =
         !list_is_empty(&pipeline->queue) && (!pipeline->is_paused || !is_read(first_of(pipeline)));
+    if (pipeline->admitted_bytes > 0 && pipeline->outstanding == 0 &&
+        !(may_start && pipeline->keeps_admission)) {
+        router_release_round(r, pipeline);
+    }
     if (!may_start) {
         list_remove(&pipeline->dirty_link);
     } else if (pipeline->outstanding == 0 && list_is_empty(&pipeline->dirty_link)) {
@@ -80,6 +84,9 @@ static void open_write(struct router_subrequest *t)
     t->sequence = ++t->route->sequence_last;
     list_append(&t->route->open, &t->open_link);
     t->route->window.flight += t->command.size;
+    if (router_is_bulk(t)) {
+        t->route->bulk_flight += t->command.size;
+    }
     if (t->request->pipeline->writer != 0) {
         const struct router_options *o = &t->router->options;
         o->wrote(o->owner, t->request->pipeline->writer, t->route->group, t->sequence);
@@ -92,8 +99,11 @@ static void close_write(struct router_subrequest *t)
     struct route *route = t->route;
     list_remove(&t->open_link);
     route->window.flight -= t->command.size;
+    if (router_is_bulk(t)) {
+        route->bulk_flight -= t->command.size;
+    }
     if (t->sequence == route->window.timed_sequence) {
-        router_window_measure(t->router, route);
+        router_window_measure(t->router, &route->window);
     }
     if (!list_is_empty(&route->window_blocked)) {
         list_move_all(&t->router->dirty, &route->window_blocked);
@@ -212,6 +222,11 @@ void router_pipeline_start(struct router *r, struct router_pipeline *pipeline)
     pipeline->bytes_max = r->env->round_trip_ms > 0 ? 2 * ROUTER_BATCH_BYTES_MAX : UINT64_MAX;
     struct round round;
     enum round_kind kind = round_choose(r, pipeline, &round);
+    uint64_t bytes = kind == ROUND_BARRIER ? first_of(pipeline)->barrier_bytes : round.size.bytes;
+    pipeline->keeps_admission = false;
+    if (bytes > 0 && pipeline->admitted_bytes == 0 && !router_admit_round(r, pipeline, bytes)) {
+        return;
+    }
     pipeline->span.is_by_key = kind == ROUND_BY_KEY;
     pipeline->staleness.has_started = true;
     switch (kind) {

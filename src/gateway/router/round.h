@@ -6,6 +6,8 @@
 
 /* A JOINED round has at most so many commands, because they must run without a pause. */
 #define ROUND_JOINED_MAX 1024u
+#define ROUND_DEPTH_MS 10u
+#define ROUND_DEPTH_MAX 8u
 
 enum round_kind {
     ROUND_RIDERS,
@@ -65,6 +67,13 @@ struct round_combiner {
 
 /* Without a combiner, no round is COMBINED or JOINED. It must outlive the router's last flush. */
 void router_set_combiner(struct router *r, const struct round_combiner *combiner, void *owner);
+/* Returns a factor for the limits on a round's keys. Long turns matter less than round trips. */
+static inline uint32_t round_depth(const struct env *env)
+{
+    return MIN(1 + env->round_trip_ms / ROUND_DEPTH_MS, ROUND_DEPTH_MAX);
+}
+/* Returns how many bytes a combination may have. */
+uint32_t router_combined_bytes_max(const struct router *r);
 /* Moves the first requests of a pipeline to a list. It waits until all are returned or ended. */
 void router_lend(struct router_pipeline *pipeline, uint32_t count, struct list *lent);
 /* Puts all lent requests back, unexecuted. If the pipeline was dropped, they end as that says. */

@@ -70,7 +70,8 @@ struct router *router_create(struct env *env,
         &r->turned_away,    &r->deadlines,        &r->unsettled,
         &r->finished,       &r->all_subrequests,  &r->batches,
         &r->served,         &r->free_subrequests, &r->free_batches,
-        &r->free_served,    &r->losing_peers,     &r->continuing,
+        &r->free_served,    &r->losing_peers,     &r->window_blocked,
+        &r->continuing,
     };
     for (size_t i = 0; i < COUNT_OF(lists); i++) {
         list_init(lists[i]);

@@ -78,6 +78,9 @@ struct router_pipeline {
     struct list queue;      /* struct router_request: not sent yet, in order */
     struct list dirty_link; /* Invariant: linked only with a queue and nothing outstanding. */
     struct router_span span;
+    uint64_t admitted_bytes; /* The current round takes so much of the shared window. */
+    uint64_t admitted_number;
+    bool keeps_admission;     /* Its lent requests are back, and must not wait a second time. */
     struct router_batch *run; /* the current round, if further writes may continue it */
     uint64_t bytes_max;       /* The owner should submit no more while so much is unanswered. */
     struct router_staleness staleness; /* Other rooms may read this; a call sets its own. */
@@ -140,6 +143,7 @@ struct router_request {
     bool has_baseline;     /* for a read that is alone in its pipeline: set is_unchanged */
     bool keeps_floor;      /* for a barrier: its owner has raised the floor as far as needed */
     uint32_t staleness_ms; /* A read may miss the writes of so long before it was submitted. */
+    uint32_t barrier_bytes; /* What its owner will send. It may wait for room (ROUTER-31). */
     void (*done)(struct router_request *r);
     /* Set before done(): */
     enum router_outcome outcome;

@@ -153,12 +153,12 @@ static uint32_t cut(struct router *r, struct router_span *span)
 }
 
 /* Each delivered read pays for one that may run in vain, so hot keys at most double the work. */
-static void update_credit(struct router_span *span, uint32_t wasted)
+static void update_credit(const struct router *r, struct router_span *span, uint32_t wasted)
 {
     bool may_grow = span->bytes <= ROUTER_SPAN_REPLY_BYTES_MAX / 2;
     uint32_t credit = span->credit + (may_grow ? span->delivered : 0);
     credit = credit > wasted ? credit - wasted : 1;
-    span->credit = MIN(credit, ROUTER_SPAN_CREDIT_MAX);
+    span->credit = MIN(credit, ROUTER_SPAN_CREDIT_MAX * round_depth(r->env));
 }
 
 void router_span_settle(struct router *r, struct router_span *span)
@@ -181,7 +181,7 @@ void router_span_settle(struct router *r, struct router_span *span)
         remove_read(t);
         router_subrequest_deliver(t);
     }
-    update_credit(span, cut(r, span));
+    update_credit(r, span, cut(r, span));
     list_remove(&span->link); /* A batch that ends in the cut may have linked the span again. */
     ensure(pipeline->outstanding == 1 || span->is_by_key);
     pipeline->outstanding--;

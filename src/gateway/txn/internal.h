@@ -130,6 +130,7 @@ struct txn_plan {
     bool has_blocking; /* some command is a blocking pop */
     bool is_large;     /* GATEWAY over all groups, with rows that are fetched as they are needed */
     bool is_bulk;      /* It is large only because of a bulk write. */
+    uint64_t bytes;    /* of its commands and watched keys */
     bool may_combine;  /* It would do the same as a part of another transaction (COMBINE-2). */
     uint8_t resp;
     uint64_t seed; /* random seed for RANDOMKEY and for commands that run here */

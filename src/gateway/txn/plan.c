@@ -400,7 +400,8 @@ static bool check_whole(struct txn_plan *plan, const struct txn_request *r)
 /* Returns false and sets plan->error if the transaction exceeds a limit. */
 static bool check_limits(struct txn_plan *plan, const struct txn_request *r)
 {
-    bool is_too_large = request_bytes(plan, r) > TXN_BYTES_MAX ||
+    plan->bytes = request_bytes(plan, r);
+    bool is_too_large = plan->bytes > TXN_BYTES_MAX ||
                         (plan->way != TXN_WAY_ONE && plan->key_bytes > TXN_BYTES_MAX);
     if (is_too_large) {
         resp_write_errorf(&plan->error, "ERR transaction of more than %u bytes", TXN_BYTES_MAX);

@@ -676,6 +676,8 @@ static void start(struct txn *t, struct router_pipeline *pipeline)
         .pipeline = pipeline,
         .is_reading = t->plan.is_reading,
         .staleness_ms = txn_may_be_stale(t) ? t->request->staleness_ms : 0,
+        /* A carrier runs within a round that has been admitted. */
+        .barrier_bytes = t->is_carrier || t->plan.is_reading ? 0 : (uint32_t)t->plan.bytes,
         .done = on_barrier,
     };
     router_submit_barrier(t->m->router, &t->barrier);

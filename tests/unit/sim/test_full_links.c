@@ -24,6 +24,7 @@ struct row {
     bool is_at_leader;
     unsigned round_trip_ms;
     unsigned mbit;
+    bool is_over_groups; /* Each write is an MSET, with a small second key. */
 };
 
 struct scene {
@@ -105,7 +106,11 @@ static uint64_t unanswered(const struct scene *s)
 static void write_one(struct scene *s, unsigned client)
 {
     buf_clear(&s->command, SIZE_MAX);
-    buf_printf(&s->command, "SET k%u ", client);
+    if (s->row->is_over_groups) {
+        buf_printf(&s->command, "MSET m%u 1 k%u ", client, client);
+    } else {
+        buf_printf(&s->command, "SET k%u ", client);
+    }
     memset(buf_reserve(&s->command, s->row->value_bytes), 'x', s->row->value_bytes);
     buf_extend(&s->command, s->row->value_bytes);
     testbed_add(&s->writers[client], buf_bytes(&s->command));
@@ -174,28 +179,29 @@ static void check_row(const struct row *row)
     end(&s);
 }
 
-#define ROW(name, ...)                                                                             \
-    TEST(name)                                                                                     \
+#define ROW(tier, name, ...)                                                                       \
+    tier(name)                                                                                     \
     {                                                                                              \
         check_row(&(struct row){#name, __VA_ARGS__});                                              \
     }
 
-ROW(writers_at_the_leader, 30, 1, 100000, 1, true, 70, 20)
-ROW(writers_at_a_follower, 30, 1, 100000, 1, false, 70, 20)
-ROW(writers_of_16_groups, 60, 1, 100000, 16, false, 70, 20)
-ROW(more_writers_than_a_timeout_covers, 200, 1, 100000, 1, false, 70, 20)
-ROW(one_pipeline_at_the_leader, 1, 5000, 4000, 1, true, 70, 20)
-ROW(one_pipeline_at_a_follower, 1, 5000, 4000, 1, false, 70, 20)
-ROW(one_pipeline_on_a_fast_link, 1, 1000, 20000, 1, false, 70, 200)
-ROW(one_pipeline_of_large_values, 1, 10, 600000, 1, false, 70, 50)
-ROW(several_pipelines, 4, 1000, 4000, 1, false, 70, 20)
-ROW(a_far_and_slow_link, 60, 1, 100000, 1, false, 400, 10)
-ROW(a_near_and_slow_link, 30, 1, 100000, 1, false, 0, 20)
+ROW(LONG_TEST, writers_at_the_leader, 30, 1, 100000, 1, true, 70, 20, false)
+ROW(TEST, writers_at_a_follower, 30, 1, 100000, 1, false, 70, 20, false)
+ROW(LONG_TEST, writers_of_16_groups, 60, 1, 100000, 16, false, 70, 20, false)
+ROW(LONG_TEST, more_writers_than_a_timeout_covers, 200, 1, 100000, 1, false, 70, 20, false)
+ROW(LONG_TEST, one_pipeline_at_the_leader, 1, 5000, 4000, 1, true, 70, 20, false)
+ROW(TEST, one_pipeline_at_a_follower, 1, 5000, 4000, 1, false, 70, 20, false)
+ROW(LONG_TEST, one_pipeline_on_a_fast_link, 1, 1000, 20000, 1, false, 70, 150, false)
+ROW(LONG_TEST, one_pipeline_of_large_values, 1, 10, 600000, 1, false, 70, 50, false)
+ROW(LONG_TEST, transactions_over_groups, 200, 1, 100000, 16, false, 70, 20, true)
+ROW(LONG_TEST, several_pipelines, 4, 1000, 4000, 1, false, 70, 20, false)
+ROW(LONG_TEST, a_far_and_slow_link, 60, 1, 100000, 1, false, 400, 10, false)
+ROW(LONG_TEST, a_near_and_slow_link, 30, 1, 100000, 1, false, 0, 20, false)
 
 TEST(the_links_are_full_again_soon_after_an_election)
 {
     struct scene s;
-    begin(&s, &(struct row){"", 60, 1, 100000, 1, false, 70, 20});
+    begin(&s, &(struct row){"", 60, 1, 100000, 1, false, 70, 20, false});
     (void)overload(&s, WARM_UP_US);
     sim_env_pause(&s.testbed->machines[s.leader], TESTBED_PATIENCE_US);
     (void)overload(&s, RECOVERY_US);
@@ -205,10 +211,10 @@ TEST(the_links_are_full_again_soon_after_an_election)
     end(&s);
 }
 
-TEST(a_value_may_take_longer_than_the_timeout)
+LONG_TEST(a_value_may_take_longer_than_the_timeout)
 {
     struct scene s;
-    begin(&s, &(struct row){"", 1, 1, 10 * MIB, 1, false, 70, 10});
+    begin(&s, &(struct row){"", 1, 1, 10 * MIB, 1, false, 70, 10, false});
     const uint64_t *carried =
         &s.testbed->network.routes[(s.leader + 1) % NODES][s.leader].carried_bytes;
     uint64_t terms_before = terms(&s);
@@ -216,5 +222,24 @@ TEST(a_value_may_take_longer_than_the_timeout)
     testbed_await(&s.writers[0]);
     CHECK(*carried < 11 * MIB);
     CHECK_EQ(terms(&s), terms_before);
+    end(&s);
+}
+
+LONG_TEST(small_writes_that_pass_the_window_do_not_starve_a_large_one)
+{
+    struct scene s;
+    struct testbed_client large;
+    begin(&s, &(struct row){"", 800, 1, 1900, 1, true, 70, 10, false});
+    testbed_connect(s.testbed, &large, s.leader, SIM_PORT_CLIENT);
+    (void)overload(&s, 2 * WARM_UP_US);
+    buf_clear(&s.command, SIZE_MAX);
+    buf_append_text(&s.command, "SET large ");
+    memset(buf_reserve(&s.command, 8 * KIB), 'x', 8 * KIB);
+    buf_extend(&s.command, 8 * KIB);
+    testbed_add(&large, buf_bytes(&s.command));
+    testbed_flush(&large);
+    (void)overload(&s, RECOVERY_US);
+    CHECK_EQ(large.awaited, 0u);
+    testbed_hang_up(&large);
     end(&s);
 }

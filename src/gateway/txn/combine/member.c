@@ -9,7 +9,6 @@
 
 /* Applying a combination takes some milliseconds. Running one at the gateway costs more. */
 #define COMBINED_KEYS 2048u
-#define COMBINED_BYTES (1u * MIB)
 #define COMBINED_COMMANDS_HERE 256u
 #define COMBINED_KEYS_HERE 1024u
 
@@ -24,7 +23,9 @@ bool work_size_add(const struct txn_manager *m, struct work_size *sum, const str
         .writes = sum->writes || more->writes,
     };
     bool fits =
-        both.bytes <= COMBINED_BYTES && both.keys <= COMBINED_KEYS &&
+        (both.bytes <= MIB || both.bytes <= router_combined_bytes_max(m->router)) &&
+        (both.keys <= COMBINED_KEYS ||
+         both.keys <= COMBINED_KEYS * ((round_depth(m->env) + 1) / 2)) &&
         (sum->commands == 0 || more->growth == 0 || both.growth <= window_combined_max(m)) &&
         (!both.runs_here ||
          (both.commands <= COMBINED_COMMANDS_HERE && both.keys <= COMBINED_KEYS_HERE));
@@ -86,7 +87,8 @@ static bool examine_command(const struct txn_manager *m,
                             struct round_candidate *c)
 {
     if (c->group == 0 || !plan_may_combine(request->command) ||
-        router_command_of(request).size > TXN_COMBINABLE_BYTES || !member_may_use(m, c->group)) {
+        router_command_of(request).size > TXN_COMBINABLE_BYTES * round_depth(m->env) ||
+        !member_may_use(m, c->group)) {
         return false;
     }
     const struct command *command = request->command;
