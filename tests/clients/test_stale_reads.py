@@ -3,10 +3,10 @@
 
 from typing import Any
 
-import harness  # noqa: F401
 import redis
+from python_site import examples_in
 
-# These come from the folder that harness has put on the path.
+# These come from the folder that python_site has put on the path.
 from distant import Distant
 from lib import ReplyError, Server, check, check_eq, run, wait_until
 
@@ -26,12 +26,6 @@ def test_the_bound_is_shown_checked_and_reset() -> None:
         check(b"staleness=" not in client.call("CLIENT", "INFO"), "after RESET")
 
 
-def allow_stale(connection: Any) -> None:
-    connection.on_connect()
-    connection.send_command("CLIENT", "STALENESS", 600000)
-    connection.read_response()
-
-
 def test_only_who_asks_is_answered_without_the_other_nodes() -> None:
     with Distant(3, groups=4) as cluster:
         cluster.start()
@@ -39,7 +33,9 @@ def test_only_who_asks_is_answered_without_the_other_nodes() -> None:
         port = cluster.nodes[0].port
         redis.Redis(port=port).config_set("requirepass", PASSWORD)
         strict: Any = redis.Redis(port=port, password=PASSWORD)
-        stale: Any = redis.Redis(port=port, password=PASSWORD, redis_connect_func=allow_stale)
+        manual: dict[str, Any] = {"redis": redis}
+        exec(examples_in("build/guarantees.md")[0], manual)
+        stale = manual["stale_client"](600000, port=port, password=PASSWORD)
 
         def count_stale(client: Any, commands: str) -> int:
             before = strict.info()["reads_stale"]
@@ -51,7 +47,9 @@ def test_only_who_asks_is_answered_without_the_other_nodes() -> None:
             stale.mset(dict.fromkeys(KEYS, value))
             check_eq([stale.get(key) for key in KEYS], [value] * 4, "its own writes")
         reads = "GET a;MGET a b c d;EVAL_RO return(redis.call('GET',KEYS[1])) 1 a"
+        token = strict.execute_command("LOCK.ACQUIRE", "l", "me", "TTL", 200000)[0]
         for commands in (
+            f"EVAL_RO return(redis.call('FENCE','l',ARGV[1])) 0 {int(token)}",
             "WATCH a;GET a;UNWATCH",
             "MULTI;MGET a b;EXEC",
             "EVAL return(redis.call('GET',KEYS[1])) 1 a",
