@@ -8,6 +8,7 @@
 #include "base/crc.h"
 #include "base/escape.h"
 #include "base/glob.h"
+#include "client/window.h"
 #include "format/loading.h"
 #include "format/zk_message.h"
 #include "znode/acl.h"
@@ -18,6 +19,7 @@
 /* A node is counted in each ancestor, so the work of a batch follows the names in its paths. */
 #define BATCH_NAMES 1024u
 #define BATCH_BYTES (256u * KIB)
+#define STEPS_MAX 64u
 #define OBSTACLES_SHOWN 20u
 #define PATH_SHOWN_BYTES 100u
 /* The cluster keeps its own /zookeeper/config and /zookeeper/quota. */
@@ -30,6 +32,17 @@ struct copy {
     struct znode_step step; /* Its kind is 0 in the first walk. */
     struct buf batch;
     struct buf scratch;
+    /* The steps from `answered` to `queued` lie in a ring. This connection has those before `sent`.
+     */
+    struct {
+        struct buf encoded;
+        struct client_flight flight;
+    } steps[STEPS_MAX];
+    uint64_t answered;
+    uint64_t sent;
+    uint64_t queued;
+    struct client_window window;
+    bool awaits_all;
     uint64_t batch_names;
     uint64_t obstacles;
     uint64_t left_out;   /* a sum over their paths, which each walk must arrive at */
@@ -72,14 +85,19 @@ static enum status send_step(void *context)
     return client_call(r->link, r->reply, &r->step, "ZNODES " ZNODE_SUMMARY_KEY);
 }
 
+static enum status persist(struct client_link *l, enum status (*run)(void *context), void *context)
+{
+    struct client_retry retry = client_retry_of(l, STATUS_BUSY, WALK_PATIENCE_MS);
+    retry.end_ms = l->now_ms(l) + WALK_PATIENCE_MS;
+    retry.is_connected = true;
+    return client_persist(&retry, run, context);
+}
+
 static enum status ask(struct client_link *l, const struct znode_step *step, struct client_reply *r)
 {
     struct buf encoded = buf_empty(BUF_UNBOUNDED);
     znode_step_append(&encoded, step);
-    struct client_retry retry = client_retry_of(l, STATUS_BUSY, WALK_PATIENCE_MS);
-    retry.end_ms = l->now_ms(l) + WALK_PATIENCE_MS;
-    retry.is_connected = true;
-    enum status s = client_persist(&retry, send_step, &(struct request){l, r, buf_bytes(&encoded)});
+    enum status s = persist(l, send_step, &(struct request){l, r, buf_bytes(&encoded)});
     buf_deinit(&encoded);
     return s;
 }
@@ -92,19 +110,65 @@ static enum status refuse_change(struct copy *c, struct bytes path)
                      shown(c, path));
 }
 
+static void recall_steps(struct copy *c)
+{
+    c->sent = c->answered;
+    c->window = client_window_of(BATCH_BYTES, (uint64_t)STEPS_MAX * BATCH_BYTES);
+}
+
+static enum status launch(struct copy *c)
+{
+    uint64_t at = c->sent++ % STEPS_MAX;
+    struct bytes step = buf_bytes(&c->steps[at].encoded);
+    struct bytes args[] = {bytes_of_text("DOUGONG"),
+                           bytes_of_text("ZNODES"),
+                           bytes_of_text(ZNODE_SUMMARY_KEY),
+                           step};
+    c->steps[at].flight = client_window_send(&c->window, step.size, c->link->now_ms(c->link));
+    return c->link->send(c->link, args, COUNT_OF(args));
+}
+
+static enum status land(struct copy *c)
+{
+    struct client_reply reply;
+    enum status s = client_receive(c->link, &reply);
+    if (s != STATUS_OK) {
+        return s;
+    }
+    uint64_t at = c->answered++ % STEPS_MAX;
+    client_window_land(&c->window, &c->steps[at].flight, c->link->now_ms(c->link));
+    buf_deinit(&c->steps[at].encoded);
+    return reply.value.type == RESP_TYPE_SIMPLE ? s : refuse_change(c, reply.value.text);
+}
+
+/* Steps may be repeated, so after a failure all that are unanswered are sent again, in order. */
+static enum status exchange(void *context)
+{
+    struct copy *c = context;
+    uint64_t unanswered_max = c->awaits_all ? 0 : STEPS_MAX - 1;
+    enum status s = STATUS_OK;
+    while (s == STATUS_OK && (c->sent < c->queued || c->queued - c->answered > unanswered_max)) {
+        s = c->sent < c->queued && c->window.unanswered < c->window.bytes ? launch(c) : land(c);
+    }
+    if (s != STATUS_OK) {
+        recall_steps(c);
+    }
+    return s;
+}
+
 static enum status take_step(struct copy *c, enum znode_step_kind kind)
 {
-    struct client_reply reply = {0};
+    struct buf *encoded = &c->steps[c->queued++ % STEPS_MAX].encoded;
     c->step.kind = kind;
     c->step.zxid = c->walker.zxid;
     c->step.multi = buf_bytes(&c->batch);
-    enum status s = ask(c->link, &c->step, &reply);
+    buf_init(encoded, BUF_UNBOUNDED);
+    znode_step_append(encoded, &c->step);
+    enum status s = persist(c->link, exchange, c);
     if (client_last_error(c->link, s) == CLIENT_LOADING) {
         return error_set(&c->link->error, s, "a restore or an import from Redis has to end first");
     }
-    return s != STATUS_OK || reply.value.type == RESP_TYPE_SIMPLE
-               ? s
-               : refuse_change(c, reply.value.text);
+    return s;
 }
 
 static enum status send_batch(struct copy *c)
@@ -230,8 +294,11 @@ static enum status walk(struct copy *c, enum znode_step_kind kind)
     c->left_out = 0;
     c->step.kind = kind;
     c->step.nodes = OWN_NODES;
+    c->awaits_all = false;
     enum status s = walker_run(&c->walker, on_node, c);
     s = s == STATUS_OK && c->batch.size > 0 ? send_batch(c) : s;
+    c->awaits_all = true; /* The tree must not open while a comparison may still fail (ZK-18). */
+    s = s == STATUS_OK ? persist(c->link, exchange, c) : s;
     return s != STATUS_OK || c->left_out == listed ? s
                                                    : refuse_change(c, bytes_of_text("the tree"));
 }
@@ -255,7 +322,8 @@ static enum status fill(struct copy *c)
 
 enum status import_znodes(const struct import_options *o, struct walk_source *source)
 {
-    struct copy c = {.options = o, .link = o->link, .step.run = o->run | 1};
+    struct copy c = {.options = o, .link = o->link, .step.run = o->run | 1, .awaits_all = true};
+    recall_steps(&c);
     walker_init(&c.walker, source, c.link);
     buf_init(&c.batch, ZNODE_STEP_BYTES_MAX);
     buf_init(&c.scratch, BUF_UNBOUNDED);
@@ -264,6 +332,9 @@ enum status import_znodes(const struct import_options *o, struct walk_source *so
     s = s == STATUS_OK ? survey(&c) : s;
     s = s == STATUS_OK ? take_step(&c, ZNODE_STEP_BEGIN) : s;
     s = s == STATUS_OK ? fill(&c) : s;
+    for (; c.answered < c.queued; c.answered++) {
+        buf_deinit(&c.steps[c.answered % STEPS_MAX].encoded);
+    }
     walker_deinit(&c.walker);
     buf_deinit(&c.batch);
     buf_deinit(&c.scratch);
