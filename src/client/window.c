@@ -3,7 +3,11 @@
 #include "base/assert.h"
 #include "base/numbers.h"
 
-/* A command may wait as long as a lone one takes, plus the first, but no longer than the second. */
+/*
+ * A command may wait so many times as long as a lone one takes, within these bounds. A gateway
+ * turns to the next groups only when all before is answered, so it needs much to do at once.
+ */
+#define QUEUE_TIMES 8u
 #define QUEUE_MS_MIN 100u
 #define QUEUE_MS_MAX 1000u
 
@@ -30,7 +34,8 @@ void client_window_land(struct client_window *w, const struct client_flight *f, 
     if (f->bytes_ahead < w->least || took_ms < w->lone_ms) {
         w->lone_ms = took_ms;
     }
-    uint64_t allowed_ms = w->lone_ms + MIN(w->lone_ms + QUEUE_MS_MIN, QUEUE_MS_MAX);
+    uint64_t allowed_ms =
+        w->lone_ms + MIN(MAX(QUEUE_TIMES * w->lone_ms, QUEUE_MS_MIN), QUEUE_MS_MAX);
     if (took_ms <= allowed_ms) {
         uint64_t bytes = (f->bytes_ahead + f->bytes) * allowed_ms / took_ms;
         w->bytes = MIN(MAX(w->bytes, bytes), w->most);

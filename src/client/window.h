@@ -2,7 +2,7 @@
  * A window says how many bytes of commands a tool may have unanswered. Too few leave a far link
  * idle. Too many wait in the cluster for a slow one, until their requests time out. A tool sees
  * neither link, so the window goes by the replies: it is what they have acknowledged lately,
- * within about twice the time that a lone command takes.
+ * within a multiple of the time that a lone command takes.
  */
 #ifndef CLIENT_WINDOW_H
 #define CLIENT_WINDOW_H

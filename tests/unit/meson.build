@@ -266,6 +266,7 @@ unit_tests = {
         'far_reads',
         'script_chains',
         'sockets',
+        'transfers',
     ],
     'format': ['backup_record', 'entry', 'script_message', 'state_row', 'txn_message', 'txn_record', 'zk_message'],
     'snapshot': ['catch_up', 'cuts', 'faults', 'flow', 'message', 'remove', 'rows', 'snapshots', 'window'],

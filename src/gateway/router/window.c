@@ -13,6 +13,7 @@
 #define WINDOW_BYTES_MIN (64u * KIB)
 #define WINDOW_BYTES_FIRST (256u * KIB)
 #define WINDOW_BYTES_MAX (ROUTER_SERVED_BYTES_MAX / 2)
+#define WINDOW_BYTES_LOADING (16u * MIB)
 #define WINDOW_OPEN (UINT64_MAX / 4)
 /* A measurement is forgotten if the next is so long in coming. */
 #define WINDOW_AGE_US (10 * SECOND_US)
@@ -29,6 +30,14 @@ static uint64_t window_of(const struct router *r, const struct router_window *w)
         return w->bytes;
     }
     return r->env->round_trip_ms > 0 ? WINDOW_BYTES_FIRST : WINDOW_OPEN;
+}
+
+/* A restore has a window of its own, and must not start slowly in each group that it fills. */
+static bool starts_wide(const struct router *r,
+                        const struct router_window *w,
+                        const struct router_pipeline *pipeline)
+{
+    return r->env->round_trip_ms > 0 && pipeline->pass != 0 && w->bytes == 0;
 }
 
 static bool has_no_room(const struct router_subrequest *t)
@@ -62,6 +71,9 @@ uint64_t router_run_bytes_max(const struct router_subrequest *first)
     if (window == WINDOW_OPEN) {
         return ROUTER_BATCH_BYTES_MAX;
     }
+    if (starts_wide(first->router, &first->route->window, first->request->pipeline)) {
+        return WINDOW_BYTES_LOADING;
+    }
     if (!router_is_windowed(first)) {
         return MAX(window / 2, ROUTER_BATCH_BYTES_MAX);
     }
@@ -77,6 +89,9 @@ static void note_flight(const struct router *r,
 {
     if (w->timed_sequence == 0 && r->starting_us - w->timed_us > WINDOW_AGE_US) {
         w->bytes = 0;
+    }
+    if (starts_wide(r, w, pipeline)) {
+        w->bytes = WINDOW_BYTES_LOADING;
     }
     /* The more is under way, the more the answer tells. */
     if (w->flight >= MAX(w->timed_flight + w->timed_flight / 4, WINDOW_BYTES_MIN / 2)) {
