@@ -236,6 +236,10 @@ class System:
     def is_ready(self):
         raise NotImplementedError
 
+    def announced(self, number: int, port: int) -> int:
+        """Returns the port by which the others reach the server that listens for them at this."""
+        return port
+
     def can(self, cell):
         return True
 
@@ -343,12 +347,13 @@ class Dougong(RespSystem):
 
     def start(self):
         ports = [(free_port(), free_port()) for _ in range(self.count)]
-        peers = ",".join(f"127.0.0.1:{peer}" for _, peer in ports)
+        peers = [f"127.0.0.1:{self.announced(i + 1, peer)}" for i, (_, peer) in enumerate(ports)]
         for i, (port, peer) in enumerate(ports):
             argv = [*self.before, BINARY, "server", "--data", str(self.folder / str(i))]
             argv += ["--listen", f"127.0.0.1:{port}", *self.options_of(port)]
             if self.count > 1:
-                argv += ["--peer", f"127.0.0.1:{peer}", "--cluster", peers]
+                argv += ["--peer", peers[i], "--listen-peers", f"127.0.0.1:{peer}"]
+                argv += ["--cluster", ",".join(peers)]
             self.servers.append(Server(f"{self.name}-{i}", port, argv))
 
     def values(self, what, names, server=None):

@@ -104,10 +104,11 @@ def paced(
 
 
 def add_node(system: Dougong) -> None:
-    port, seed = free_port(), system.values("NODES", ["peer"])[0][0]
+    port, peer, seed = free_port(), free_port(), system.values("NODES", ["peer"])[0][0]
     name = f"joined-{len(system.servers) + 1}"
     argv = [BINARY, "server", "--data", str(system.folder / name), "--join", seed]
-    argv += ["--listen", f"127.0.0.1:{port}", "--peer", f"127.0.0.1:{free_port()}"]
+    argv += ["--listen", f"127.0.0.1:{port}", "--listen-peers", f"127.0.0.1:{peer}"]
+    argv += ["--peer", f"127.0.0.1:{system.announced(len(system.servers) + 1, peer)}"]
     system.servers.append(Server(name, port, [*argv, *system.more]))
 
 

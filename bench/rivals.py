@@ -13,6 +13,7 @@ from lib import output_of, record, run_together, shares, together
 AOF_REWRITE_BYTES_MIN = 64 << 20
 ETCD_KEY = b"key:000000000001"
 ETCD_OTHER_KEY = b"key:000000000002"
+ETCD_COMPARES_VALUE = b"\x10\x03"  # the field `target` of a Compare
 
 
 def record_version(name, program):
@@ -112,7 +113,8 @@ class Etcd(System):
     def start(self):
         record_version("etcd", "etcd")
         ports = [(free_port(), free_port()) for _ in range(self.count)]
-        members = ",".join(f"m{i}=http://127.0.0.1:{peer}" for i, (_, peer) in enumerate(ports))
+        urls = [f"http://127.0.0.1:{self.announced(i + 1, p)}" for i, (_, p) in enumerate(ports)]
+        members = ",".join(f"m{i}={url}" for i, url in enumerate(urls))
         for i, (port, peer) in enumerate(ports):
             client_url, peer_url = f"http://127.0.0.1:{port}", f"http://127.0.0.1:{peer}"
             argv = [
@@ -128,7 +130,7 @@ class Etcd(System):
                 "--listen-peer-urls",
                 peer_url,
                 "--initial-advertise-peer-urls",
-                peer_url,
+                urls[i],
                 "--initial-cluster",
                 members,
                 "--initial-cluster-state",
@@ -142,6 +144,10 @@ class Etcd(System):
         put = self.put(ETCD_KEY)
         puts = [protobuf_bytes(2, self.put(key)) for key in (ETCD_KEY, ETCD_OTHER_KEY)]
         txn = b"".join(protobuf_bytes(2, put) for put in puts)
+        has_value = ETCD_COMPARES_VALUE + protobuf_bytes(3, ETCD_KEY)
+        has_value += protobuf_bytes(7, b"x" * VALUE_BYTES)
+        swap = protobuf_bytes(1, has_value) + protobuf_bytes(2, puts[0])
+        (self.folder / "Txn.swap").write_bytes(grpc_frame(swap))
         (self.folder / "Put").write_bytes(grpc_frame(put))
         (self.folder / "Txn").write_bytes(grpc_frame(txn))
         (self.folder / "Range").write_bytes(grpc_frame(protobuf_bytes(1, ETCD_KEY)))
@@ -209,7 +215,7 @@ class Etcd(System):
                 "te: trailers",
                 "--log-file",
                 str(log),
-                f"http://127.0.0.1:{server.port}/etcdserverpb.KV/{call}",
+                f"http://127.0.0.1:{server.port}/etcdserverpb.KV/{call.partition('.')[0]}",
             ]
             for (server, clients), log in zip(loads, logs)
         ]
