@@ -23,6 +23,9 @@
 #define LARGE_COMMANDS 5u
 /* A run is not continued beyond so many commands, which keeps their numbers within 32 bits. */
 #define RUN_ITEMS_MAX (1u << 30)
+/* A retry goes in one message, which its leader must take whole. This holds in an open window too.
+ */
+#define CONTINUED_BYTES_MAX (ROUTER_SERVED_BYTES_MAX / 4 * 3)
 
 static uint64_t window_of(const struct router *r, const struct router_window *w)
 {
@@ -190,6 +193,7 @@ static struct router_subrequest *next_write(const struct router_batch *b)
     const struct router_request *q = router_next_queued(b->continued_by, NULL);
     struct router_subrequest *t = q != NULL ? q->subrequest : NULL;
     bool fits = t != NULL && t->route == b->route && router_is_plain(t) && router_is_windowed(t) &&
+                b->route->window.flight + t->command.size <= CONTINUED_BYTES_MAX &&
                 (b->state == BATCH_STATE_LOCAL || (t->memory != NULL) == b->is_large);
     return fits && !has_no_room(t) && router_window_room(b->route) > 0 &&
                    list_is_empty(&b->route->window_blocked) && b->items < RUN_ITEMS_MAX

@@ -100,3 +100,40 @@ TEST(full_links_excuse_a_delay_up_to_their_limit)
     ask_end(&a, 1);
     world_stop(&w);
 }
+
+#define VALUE_BYTES (400u * KIB)
+
+static void submit_bulk(struct world *w, struct ask *a, unsigned pipeline)
+{
+    static uint8_t value[VALUE_BYTES];
+    struct bytes args[] = {bytes_of_text("set"), bytes_of_text("c"), bytes_of(value, sizeof value)};
+    *a = (struct ask){.world = w, .name = "bulk", .reply = buf_empty(KIB)};
+    a->request = (struct router_request){
+        .command = command_find(args, COUNT_OF(args)),
+        .args = args,
+        .arg_count = COUNT_OF(args),
+        .resp = 2,
+        .pipeline = &w->pipelines[pipeline],
+        .reply = &a->reply,
+        .done = on_done,
+    };
+    router_submit(w->router, &a->request);
+}
+
+TEST(a_run_in_an_open_window_stays_small_enough_for_a_retry)
+{
+    static struct ask a[ROUTER_SERVED_BYTES_MAX / VALUE_BYTES + 1];
+    struct world w;
+    start_far(&w);
+    router_window_open(&w.router->routes[2]);
+    for (size_t i = 0; i < COUNT_OF(a); i++) {
+        submit_bulk(&w, &a[i], 0);
+    }
+    turn(&w);
+    CHECK(w.router->routes[2].window.flight > ROUTER_SERVED_BYTES_MAX / 2);
+    CHECK(w.router->routes[2].window.flight < ROUTER_SERVED_BYTES_MAX);
+    router_pipeline_drop(w.router, &w.pipelines[0]);
+    advance(&w, 2 * TIMEOUT_MS);
+    ask_end(a, COUNT_OF(a));
+    world_stop(&w);
+}
