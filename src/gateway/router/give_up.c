@@ -65,7 +65,7 @@ static void give_up(struct router *r, struct router_request *request)
             may_have_executed |= t->is_write && router_part_is_possible(t);
         }
     }
-    router_window_open(&r->routes[group]);
+    router_window_open(r, &r->routes[group]);
     withdraw(r, request);
     r->stats->requests_given_up++;
     request->outcome = may_have_executed ? ROUTER_UNKNOWN : ROUTER_REFUSED;

@@ -219,7 +219,7 @@ struct router_window {
     uint64_t bytes;          /* 0 until it is measured */
     uint64_t timed_sequence; /* The end of this write or round measures it anew; 0 for none. */
     uint64_t timed_flight;
-    uint64_t timed_us;
+    uint64_t timed_us; /* when that began, or else when the last has ended */
 };
 
 struct route_stale {
@@ -485,7 +485,7 @@ bool router_admit_round(struct router *r, struct router_pipeline *pipeline, uint
 /* Call this when a round ends that has admitted_bytes. */
 void router_release_round(struct router *r, struct router_pipeline *pipeline);
 /* Lets all writes pass until the window is measured again, so that they time out together. */
-void router_window_open(struct route *route);
+void router_window_open(const struct router *r, struct route *route);
 /* Sends the pipeline's next writes behind those of the batch, as far as the window allows. */
 void router_continue(struct router *r, struct router_batch *b);
 

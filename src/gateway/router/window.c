@@ -90,7 +90,7 @@ static void note_flight(const struct router *r,
                         uint64_t sequence,
                         struct router_pipeline *pipeline)
 {
-    if (w->timed_sequence == 0 && r->starting_us - w->timed_us > WINDOW_AGE_US) {
+    if (w->timed_sequence == 0 && r->starting_us > w->timed_us + WINDOW_AGE_US) {
         w->bytes = 0;
     }
     if (starts_wide(r, w, pipeline)) {
@@ -108,6 +108,13 @@ static void note_flight(const struct router *r,
 void router_window_sending(struct router *r, struct route *route, struct router_pipeline *pipeline)
 {
     note_flight(r, &route->window, route->sequence_last, pipeline);
+}
+
+/* The age counts from now, or a long timeout would open a window that is forgotten at once. */
+static void end_timing(const struct router *r, struct router_window *w)
+{
+    w->timed_sequence = w->timed_flight = 0;
+    w->timed_us = env_now_us(r->env);
 }
 
 /* Only a full link shrinks the window. Slow disks, locks and elections are not helped by that. */
@@ -130,13 +137,13 @@ void router_window_measure(struct router *r, struct router_window *w)
     } else {
         w->bytes = 0;
     }
-    w->timed_sequence = w->timed_flight = 0;
+    end_timing(r, w);
 }
 
-void router_window_open(struct route *route)
+void router_window_open(const struct router *r, struct route *route)
 {
     route->window.bytes = WINDOW_OPEN;
-    route->window.timed_sequence = route->window.timed_flight = 0;
+    end_timing(r, &route->window);
 }
 
 /* ---- transactions, scripts and combinations ---------------------------------------------------

@@ -125,7 +125,7 @@ TEST(a_run_in_an_open_window_stays_small_enough_for_a_retry)
     static struct ask a[ROUTER_SERVED_BYTES_MAX / VALUE_BYTES + 1];
     struct world w;
     start_far(&w);
-    router_window_open(&w.router->routes[2]);
+    router_window_open(w.router, &w.router->routes[2]);
     for (size_t i = 0; i < COUNT_OF(a); i++) {
         submit_bulk(&w, &a[i], 0);
     }
@@ -134,6 +134,23 @@ TEST(a_run_in_an_open_window_stays_small_enough_for_a_retry)
     CHECK(w.router->routes[2].window.flight < ROUTER_SERVED_BYTES_MAX);
     router_pipeline_drop(w.router, &w.pipelines[0]);
     advance(&w, 2 * TIMEOUT_MS);
+    ask_end(a, COUNT_OF(a));
+    world_stop(&w);
+}
+
+TEST(writes_behind_a_long_timeout_time_out_together)
+{
+    struct world w;
+    struct ask a[3 * PIPELINES];
+    start_far(&w);
+    w.env.base.round_trip_ms = 450;
+    for (unsigned i = 0; i < COUNT_OF(a); i++) {
+        submit_bulk(&w, &a[i], i % PIPELINES);
+    }
+    turn(&w);
+    advance(&w, router_request_timeout_ms(w.router) + SECOND_MS);
+    CHECK(w.answered > 0 && w.answered < PIPELINES);
+    advance(&w, router_request_timeout_ms(w.router) + SECOND_MS);
     ask_end(a, COUNT_OF(a));
     world_stop(&w);
 }
