@@ -593,6 +593,16 @@ void router_wake(struct router *r)
     }
 }
 
+static bool is_delay_excused(const struct router *r, const struct router_request *request)
+{
+    for (const struct router_subrequest *t = request->subrequest; t != NULL; t = t->next_part) {
+        if (!router_excuses_delay(r, t->route->group, request->submitted_us)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static void on_tick(struct env_timer *timer)
 {
     struct router *r = container_of(timer, struct router, tick);
@@ -604,7 +614,7 @@ static void on_tick(struct env_timer *timer)
         if (request->deadline_us > now_us) {
             break;
         }
-        if (router_excuses_delay(r, request->subrequest->route->group, request->submitted_us)) {
+        if (is_delay_excused(r, request)) {
             list_remove(&request->deadline_link);
             r->starting_us = now_us;
             router_start_deadline(r, request, true);

@@ -154,3 +154,17 @@ TEST(writes_behind_a_long_timeout_time_out_together)
     ask_end(a, COUNT_OF(a));
     world_stop(&w);
 }
+
+TEST(full_links_do_not_excuse_a_fan_out_to_a_lost_group)
+{
+    struct world w;
+    struct ask a = {0};
+    start_far(&w);
+    w.peers.is_congested = true;
+    w.replicas[2].leader = 0;
+    send(&w, &a, "dbsize");
+    answer_here(&w, 1, SHARD_DONE, ":0\r\n");
+    advance(&w, TIMEOUT_MS + ROUTER_TICK_MS);
+    ask_end(&a, 1);
+    world_stop(&w);
+}
