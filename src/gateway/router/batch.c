@@ -528,6 +528,7 @@ void router_receive_replies(struct router *r, uint32_t node, struct forward_read
             reached("router: reply that nobody waits for");
             continue;
         }
+        b->is_guessed = false;
         t->changed_at = reply.has_versions ? reply.changed_at : VERSION_UNKNOWN;
         take_reply(r, &t->reply, reader, reply.reply);
         judge(r, t, verdict_of(reply.verdict), reply.leader);

@@ -62,6 +62,7 @@ static struct forward_batch header_for(struct router *r, struct router_batch *b,
     if (first_item == 0) {
         b->transmission = ++r->transmission_last;
         b->cursor = &b->subrequests;
+        b->is_guessed = router_leader_of(r, b->route->group) != b->target;
         b->is_large = from == b->subrequests.prev && subrequest_of(from)->memory != NULL;
     }
     uint64_t left = b->continued_by != NULL ? router_part_bytes(r, b->route) : UINT64_MAX;
@@ -200,8 +201,8 @@ void router_resend_overdue(struct router *r, uint64_t now_us)
         if (b->due_us > now_us) {
             return;
         }
-        /* The leader has the batch or will get it, and then owes a verdict (ROUTER-30). */
-        if (router_leader_of(r, b->route->group) == b->target &&
+        /* A leader owes a verdict (ROUTER-30). A node that has not formed yet drops requests. */
+        if (!b->is_guessed && router_leader_of(r, b->route->group) == b->target &&
             peers_level(r->peers, b->target) >= LEVEL_LINKS) {
             list_remove(&b->link);
             resend_at(r, b, now_us + ROUTER_RESEND_MS * MS_US);

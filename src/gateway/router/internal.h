@@ -211,6 +211,7 @@ struct router_batch {
     uint64_t order_token;      /* of a local transmission */
     uint32_t items;            /* commands in the transmission so far */
     bool is_large;             /* The transmission travels in the class for large messages. */
+    bool is_guessed;           /* Its target was no known leader, and has not answered. */
 };
 
 /* This bounds the bytes of writes that are under way (window.c). */

@@ -168,3 +168,16 @@ TEST(full_links_do_not_excuse_a_fan_out_to_a_lost_group)
     ask_end(&a, 1);
     world_stop(&w);
 }
+
+TEST(a_node_that_was_asked_before_it_led_is_asked_again)
+{
+    struct world w;
+    struct ask a = {0};
+    start_far(&w);
+    send(&w, &a, "set d 1");
+    router_note_leader(w.router, 3, 2, true);
+    advance(&w, ROUTER_RESEND_MS + ROUTER_TICK_MS);
+    done(&w, 2, 2, 0, "+OK\r\n");
+    ask_end(&a, 1);
+    world_stop(&w);
+}
