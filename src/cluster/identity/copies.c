@@ -36,16 +36,17 @@ static_assert(LINEAGE_NOTE_BYTES_MAX + ORIGIN_NOTE_BYTES_MAX <= PEER_NOTE_BYTES_
 /* A copy from when the node was alone has led groups of its own, which the others would reject. */
 static const char *advice_for(const struct cluster *c)
 {
-    switch (identity_node_count(&c->identity)) {
-    case 1:
+    const struct map *map = c->identity.map;
+    uint32_t nodes = identity_node_count(&c->identity);
+    uint32_t voting = map != NULL ? map_count_voting_nodes(map) : nodes;
+    if (nodes == 1) {
         return "empty it and start it with --join, or restore all nodes from one backup";
-    case 2:
-        return "make a backup from the other node with dougong rescue, or accept the loss with "
-               "dougong rebuild "
-               "--keep-data";
-    default:
-        return c->damage_hint;
     }
+    if (voting == 2 && !identity_has_spare(&c->identity)) {
+        return "make a backup from the other node with dougong rescue, or accept the loss with "
+               "dougong rebuild --keep-data";
+    }
+    return c->damage_hint;
 }
 
 enum status cluster_ban_error(const struct cluster *c, enum identity_ban ban, struct error *error)

@@ -210,6 +210,12 @@ static const char *objection_to_waiver(const struct identity *identity)
         return "is from when its node was alone, and would contradict the others; empty it and "
                "start it with --join";
     }
+    /* A sole voter elects itself, so it would write other entries under the terms that it lost. */
+    if (is_copy && identity->map != NULL && map_count_voting_nodes(identity->map) == 1 &&
+        map_has_voting_node(identity->map, identity->number)) {
+        return "is from when only its node voted, and would contradict the others; restore a "
+               "backup, or make one from another node with dougong rescue";
+    }
     return NULL;
 }
 

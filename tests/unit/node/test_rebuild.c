@@ -5,6 +5,7 @@
 #include "fake_env.h"
 #include "harness.h"
 #include "node/node.h"
+#include "placement/map_edit.h"
 
 #define DIR "d"
 
@@ -128,6 +129,24 @@ TEST(no_waiver_that_would_be_void_or_do_harm)
     begin(&in);
     CHECK_EQ(node_waive(&env.base, DIR, &error), STATUS_INVALID);
     CHECK(strstr(error.text, "--join") != NULL);
+    fake_env_deinit(&env);
+}
+
+TEST(no_waiver_for_the_only_voter)
+{
+    struct map_profile other = {.id = {2}, .weight = 1, .peer = "b:1", .is_non_voting = true};
+    struct identity in = initial_member("", true);
+    in.level = LEVEL_LINKS;
+    in.ban = IDENTITY_BAN_OUTDATED;
+    in.map = map_create(1, in.groups + 1);
+    in.map->epoch = 1;
+    memcpy(in.map->cluster, in.cluster, sizeof in.cluster);
+    memcpy(map_node(in.map, 1)->profile.id, in.node, sizeof in.node);
+    CHECK_EQ(map_join(in.map, &other), 2u);
+    begin(&in);
+    CHECK_EQ(node_waive(&env.base, DIR, &error), STATUS_INVALID);
+    CHECK(strstr(error.text, "only its node voted") != NULL);
+    identity_deinit(&in);
     fake_env_deinit(&env);
 }
 
