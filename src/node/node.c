@@ -348,6 +348,13 @@ static enum status start_peers(struct node *node, struct error *error)
     return s;
 }
 
+static bool is_non_voting(void *owner, uint32_t number)
+{
+    const struct node *node = owner;
+    const struct map *map = node->cluster.map;
+    return map_has_node(map, number) && !map_has_voting_node(map, number);
+}
+
 static void create_members(struct node *node)
 {
     cluster_open(&node->cluster);
@@ -361,6 +368,7 @@ static void create_members(struct node *node)
             .dir = node->options.config.data_dir,
             .loans = &node->loans,
             .may_take = node_may_take_snapshot,
+            .is_non_voting = is_non_voting,
             .owner = node,
         };
         node->snapshots =

@@ -66,6 +66,9 @@ static uint64_t affordable_rate(const struct sending *x)
 {
     const struct snapshots *s = x->snapshots;
     const struct snapshot_backlog *b = &x->backlog;
+    if (snapshots_is_non_voting(s, x->receiver)) {
+        return THROTTLE_NONE;
+    }
     if (x->state == SENDING_STAGED) {
         bool is_far = snapshot_backlog_has_blocks(b) || b->applied - b->match > NEAR_ENTRIES;
         bool is_due =

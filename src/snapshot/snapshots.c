@@ -335,7 +335,9 @@ void snapshots_offer(struct snapshots *s, uint16_t group, uint64_t receiver)
             return;
         }
     }
-    if (count_sendings(s) >= SNAPSHOTS_SENT_MAX) {
+    /* Copies over a slow link take hours, and must leave a place for the repair of a voter. */
+    unsigned reserved = snapshots_is_non_voting(s, receiver) ? 1 : 0;
+    if (count_sendings(s) + reserved >= SNAPSHOTS_SENT_MAX) {
         reached("snapshots: no more are sent at once");
         return;
     }

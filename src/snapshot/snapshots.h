@@ -58,6 +58,8 @@ struct snapshots_options {
     struct loans *loans;    /* NULL if no group of the node ever splits */
     /* Returns false if the replica must not skip to this state yet (SPLIT-7). It may be NULL. */
     bool (*may_take)(void *owner, uint32_t group, const struct state_row *row);
+    /* Returns true if no majority will rest on that node's replicas (SNAP-9). It may be NULL. */
+    bool (*is_non_voting)(void *owner, uint32_t node);
     void *owner;
 };
 

@@ -163,6 +163,12 @@ static inline bool snapshots_is_over(struct snapshots *s, uint64_t since_us, uin
     return env_now_us(s->env) - since_us >= ms * MS_US;
 }
 
+static inline bool snapshots_is_non_voting(const struct snapshots *s, uint64_t receiver)
+{
+    return s->options.is_non_voting != NULL &&
+           s->options.is_non_voting(s->options.owner, replica_node(receiver));
+}
+
 static inline uint64_t snapshots_silence_ms(const struct snapshots *s)
 {
     return env_patience_ms(s->env, SNAPSHOT_SILENCE_MS, SNAPSHOT_SILENCE_TRIPS);

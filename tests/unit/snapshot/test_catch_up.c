@@ -11,6 +11,13 @@
 static struct world w;
 static struct machine *leader;
 static struct replica *r;
+static uint32_t non_voting_node;
+
+static bool is_non_voting(void *owner, uint32_t node)
+{
+    (void)owner;
+    return node == non_voting_node;
+}
 
 /* Starts a transfer that takes about ten seconds. */
 static void start(uint64_t spare_bytes)
@@ -21,7 +28,9 @@ static void start(uint64_t spare_bytes)
         .chunk_bytes = 200,
         .backlog_bytes = BACKLOG_BYTES,
         .dir = "d",
+        .is_non_voting = is_non_voting,
     };
+    non_voting_node = 0;
     world_start(&w, 200, 0);
     leader = machine_of(&w, 1);
     leader->spare_bytes = spare_bytes;
@@ -168,6 +177,18 @@ TEST(a_slow_receiver_slows_the_writes)
         step(6, 4);
     }
     CHECK(stats_of(&w, 1)->throttled_s > 0);
+    catch_up(6);
+}
+
+TEST(a_non_voting_receiver_slows_no_writes)
+{
+    start(SPARE_BYTES);
+    non_voting_node = 2;
+    copy(6);
+    for (unsigned ms = 0; ms < 30000; ms += STEP_MS) {
+        step(6, 5);
+        CHECK(!r->holds_proposals);
+    }
     catch_up(6);
 }
 

@@ -251,6 +251,30 @@ static void add_groups(struct world *w, uint32_t number)
     world_settle(w);
 }
 
+static bool is_second(void *owner, uint32_t node)
+{
+    (void)owner;
+    return node == 2;
+}
+
+TEST(non_voting_receivers_leave_a_place)
+{
+    struct world w;
+    world_create(&w);
+    w.options.is_non_voting = is_second;
+    world_start(&w, 1, 0);
+    machine_start(&w, 3);
+    add_groups(&w, 1);
+    struct machine *leader = machine_of(&w, 1);
+    for (unsigned i = 0; i < GROUPS; i++) {
+        snapshots_offer(leader->snapshots, (uint16_t)(GROUP + 1 + i), replica_id_of(2, 0));
+    }
+    snapshots_offer(leader->snapshots, GROUP, replica_id_of(3, 0));
+    CHECK(snapshots_has_group(leader->snapshots, GROUP));
+    world_settle(&w);
+    world_destroy(&w);
+}
+
 TEST(not_too_many_are_sent_at_once)
 {
     struct world w;
