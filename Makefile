@@ -166,7 +166,8 @@ test-threads: setup-test setup-check
 	@tools/test-threads
 
 sim: build-sim
-	@exec build/sim/dougong-sim run --seed $(SEED) $(if $(PLAN),--plan $(PLAN)) --trace
+	@exec build/sim/dougong-sim run --seed $(SEED) $(if $(PLAN),--plan $(PLAN)) \
+		$(if $(LAYOUT),--layout $(LAYOUT)) --trace
 
 soak: build-check build-sim
 	@tools/run-tests soak --seeds $(SEEDS)

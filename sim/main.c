@@ -31,6 +31,7 @@ struct arguments {
     uint64_t from;
     uint64_t count;
     enum plan_kind plan; /* PLAN_KIND_COUNT lets the seed choose */
+    enum layout_kind layout;
     bool is_trace_printed;
 };
 
@@ -39,7 +40,8 @@ static int usage(void)
     (void)fputs("usage: dougong-sim run --seed N [--trace]\n"
                 "       dougong-sim suite --from A --count N\n"
                 "       dougong-sim hash --from A --count N\n"
-                "each with --plan NAME: not the plan that the seed says\n",
+                "each with --plan NAME: not the plan that the seed says\n"
+                "and --layout loopback|zones|regions|far|uneven|distant: nor its layout\n",
                 stderr);
     return 2;
 }
@@ -65,9 +67,26 @@ static bool parse_plan(const char *text, enum plan_kind *out_plan)
     return false;
 }
 
+static bool parse_layout(const char *text, enum layout_kind *out_layout)
+{
+    for (unsigned i = 0; text != NULL && i <= LAYOUT_ANY; i++) {
+        if (strcmp(text, layout_name((enum layout_kind)i)) == 0) {
+            *out_layout = (enum layout_kind)i;
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool parse_arguments(int argc, char **argv, struct arguments *out)
 {
-    *out = (struct arguments){.seed = 1, .from = 1, .count = 1, .plan = PLAN_KIND_COUNT};
+    *out = (struct arguments){
+        .seed = 1,
+        .from = 1,
+        .count = 1,
+        .plan = PLAN_KIND_COUNT,
+        .layout = LAYOUT_ANY,
+    };
     for (int i = 2; i < argc; i++) {
         const char *next = i + 1 < argc ? argv[i + 1] : NULL;
         bool is_good = false;
@@ -81,6 +100,8 @@ static bool parse_arguments(int argc, char **argv, struct arguments *out)
             is_good = parse_number(next, &out->from);
         } else if (strcmp(argv[i], "--plan") == 0) {
             is_good = parse_plan(next, &out->plan);
+        } else if (strcmp(argv[i], "--layout") == 0) {
+            is_good = parse_layout(next, &out->layout);
         } else if (strcmp(argv[i], "--count") == 0) {
             is_good = parse_number(next, &out->count) && out->count <= SPAN_MAX;
         }
@@ -98,6 +119,14 @@ static uint64_t crashes(const struct run_result *r)
            r->fault_count[SIM_FAULT_CRASH_IN_START];
 }
 
+static void print_layout(const struct layout *l)
+{
+    (void)printf(" layout=%s round_trip_ms=%" PRIu64 " mbit=%" PRIu64,
+                 layout_name(l->kind),
+                 l->round_trip_us / MS_US,
+                 l->bytes_per_s / SIM_MBIT);
+}
+
 /* ---- run ------------------------------------------------------------------------------------- */
 
 static int command_run(const struct arguments *a)
@@ -105,7 +134,7 @@ static int command_run(const struct arguments *a)
     struct buf report;
     buf_init(&report, REPORT_BYTES_MAX);
     struct run_result r;
-    run_seed(a->seed, a->plan, a->is_trace_printed, &r, &report);
+    run_seed(a->seed, a->plan, a->layout, a->is_trace_printed, &r, &report);
     if (r.is_failed) {
         (void)fwrite(report.data, 1, report.size, stdout);
     }
@@ -156,6 +185,7 @@ static int command_run(const struct arguments *a)
                  r.followed,
                  r.locks,
                  r.fenced_writes);
+    print_layout(&r.layout);
     for (unsigned i = 0; i < SIM_FAULT_COUNT; i++) {
         (void)printf(" %s=%" PRIu64, sim_fault_name((enum sim_fault)i), r.fault_count[i]);
     }
@@ -193,7 +223,7 @@ static _Noreturn void child_run(const struct arguments *a, struct child_report *
     (void)setrlimit(RLIMIT_CPU, &limit);
     struct buf report;
     buf_init(&report, REPORT_BYTES_MAX);
-    run_seed(a->seed, a->plan, false, &shared->result, &report);
+    run_seed(a->seed, a->plan, a->layout, false, &shared->result, &report);
     buf_deinit(&report);
     struct point_walk walk = {.shared = shared};
     reached_each(point_save, &walk);
@@ -254,8 +284,7 @@ static void print_suite_line(uint64_t seed, const struct run_result *r)
         return;
     }
     (void)printf("ok seed=%" PRIu64 " plan=%s nodes=%u groups=%" PRIu32 " ops=%" PRIu64
-                 " faults=%" PRIu64 " crashes=%" PRIu64 " leader_changes=%" PRIu64
-                 " hash=%016" PRIx64 "\n",
+                 " faults=%" PRIu64 " crashes=%" PRIu64 " leader_changes=%" PRIu64,
                  seed,
                  plan_name(r->kind),
                  r->nodes,
@@ -263,8 +292,9 @@ static void print_suite_line(uint64_t seed, const struct run_result *r)
                  r->operations,
                  r->faults,
                  crashes(r),
-                 r->leader_changes,
-                 r->hash);
+                 r->leader_changes);
+    print_layout(&r->layout);
+    (void)printf(" hash=%016" PRIx64 "\n", r->hash);
 }
 
 /* A run with faults counts as having transactions if at least this many took effect. */
@@ -483,6 +513,13 @@ static const char *const content_labels[RUN_CONTENT_COUNT] = {
     [RUN_WRONG_MINORITY] = "\nruns with clocks: minority",
     [RUN_TIME_AHEAD] = " all_ahead",
     [RUN_EARLY] = "\nruns with early commits: answered",
+    [RUN_IN_ZONES] = "\nruns with distances: zones",
+    [RUN_IN_REGIONS] = " regions",
+    [RUN_WITH_FAR_NODE] = " far",
+    [RUN_UNEVEN] = " uneven",
+    [RUN_LONG_LINKS] = " long",
+    [RUN_NARROW_LINKS] = " narrow",
+    [RUN_REROUTED] = " rerouted",
     [RUN_USERS] = "\nruns with users: users",
     [RUN_DENIED] = " denied",
     [RUN_SUBSCRIBERS] = "\nruns with subscribers: subscribers",

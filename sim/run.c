@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/level.h"
 #include "base/limits.h"
+#include "sim/checkers/repeats.h"
 #include "sim/client_kinds.h"
 #include "sim/run_internal.h"
 
@@ -60,10 +61,10 @@ void run_for(struct run *r, uint64_t us)
 
 typedef bool (*condition_fn)(const struct run *r);
 
-/* Returns false if the condition does not hold within patience_us, or if the run has failed. */
+/* Returns false if the condition does not hold in that time, paced, or if the run has failed. */
 static bool run_until_true(struct run *r, condition_fn is_true, uint64_t patience_us)
 {
-    uint64_t until_us = r->world.now_us + patience_us;
+    uint64_t until_us = r->world.now_us + world_paced(&r->world, patience_us);
     while (is_running(r) && !is_true(r)) {
         if (!world_step(&r->world, until_us)) {
             return false;
@@ -178,7 +179,8 @@ static bool settle(struct run *r)
         r->disk_filler.bytes_most * (r->plan.nodes - 1) * SECOND_US / r->plan.env.snapshot_rate;
     /* With small steps, counting the keys after an upgrade takes an entry for each of them. */
     uint64_t chores_us = watch_has_chores(&r->watch) ? REPAIR_PATIENCE_US : 0;
-    uint64_t until_us = r->world.now_us + ANSWER_PATIENCE_US + disk_filler_us + chores_us;
+    uint64_t until_us =
+        r->world.now_us + world_paced(&r->world, ANSWER_PATIENCE_US + chores_us) + disk_filler_us;
     while (is_running(r) && r->world.now_us < until_us) {
         if (watch_is_settled(&r->watch, r->plan.env.log_segments + LOG_SLACK)) {
             return true;
@@ -320,7 +322,7 @@ static void form(struct run *r)
         world_fail(&r->world, "the cluster was not formed in time");
     }
     if (r->plan.kind == PLAN_CALM) {
-        run_for(r, SETTLE_US);
+        run_for(r, world_paced(&r->world, SETTLE_US));
         watch_fix_terms(&r->watch);
     }
 }
@@ -328,8 +330,12 @@ static void form(struct run *r)
 /* Runs for the planned time, then until the minimums are met, forcing a leader change if needed. */
 static void work(struct run *r)
 {
+    struct repeats before = repeats_so_far();
     run_for(r, r->plan.faults_us);
-    uint64_t until_us = r->world.now_us + EXTENSION_US;
+    if (r->plan.kind == PLAN_CALM) {
+        repeats_expect_none(&r->world, &before);
+    }
+    uint64_t until_us = r->world.now_us + world_paced(&r->world, EXTENSION_US);
     while (is_running(r) && !has_all(r) && r->world.now_us < until_us) {
         if (!has_leader_changes(r)) {
             faults_force_leader_change(&r->faults);
@@ -386,7 +392,7 @@ static void spare_one(struct run *r)
     uint64_t before = r->workload.operations;
     e->is_kept_down = true;
     sim_env_crash(e, SIM_CRASH_POWER_LOSS);
-    run_for(r, SPARE_US);
+    run_for(r, world_paced(&r->world, SPARE_US));
     if (is_running(r) && r->workload.operations < before + SPARE_OPERATIONS) {
         world_fail(&r->world, "%s cannot be spared after a rebuild", e->name);
     }
@@ -472,7 +478,7 @@ static void heal(struct run *r)
     end_faults(r);
     workload_expect_answers(&r->workload);
     workload_expect_space(&r->workload, SPACE_PATIENCE_US);
-    run_for(r, CALM_US);
+    run_for(r, world_paced(&r->world, CALM_US));
     expect(r, is_refused, REFUSE_PATIENCE_US, "an emptied node did not refuse to go on");
     expect(r, has_operations, OPERATIONS_PATIENCE_US, "clients got too few answers");
     expect(r, is_admin_done, REPAIR_PATIENCE_US, "the changes of members do not come to an end");
@@ -488,7 +494,7 @@ static void heal(struct run *r)
     expect(r, is_idle, ANSWER_PATIENCE_US, "clients still wait for answers after healing");
     if (r->plan.kind == PLAN_SPREAD) {
         run_spread_judge(r);
-        run_for(r, r->plan.has_faults ? EXPIRY_PATIENCE_US : CALM_US);
+        run_for(r, r->plan.has_faults ? EXPIRY_PATIENCE_US : world_paced(&r->world, CALM_US));
         return;
     }
     run_for(r, WAITERS_LINGER_US);
@@ -636,7 +642,7 @@ static void bear_heavy(struct run *r)
     }
     resize(r, true);
     expect(r, is_formed, FORM_PATIENCE_US, "not all groups have leaders after a clean restart");
-    run_for(r, SETTLE_US);
+    run_for(r, world_paced(&r->world, SETTLE_US));
     watch_fix_terms(&r->watch);
     heavy_start(&r->heavy);
     expect(r, is_borne, HEAVY_PATIENCE_US, "a value at the limit is not answered");
@@ -754,7 +760,7 @@ void run_restore_phases(struct run *r, struct backups *old)
     expect(r, is_admin_done, REPAIR_PATIENCE_US, "the changes of members do not come to an end");
     scrub(r);
     expect(r, is_placed, REPAIR_PATIENCE_US, "the replicas do not become as the map wishes");
-    run_for(r, CALM_US); /* Dropped replicas leave the stores. */
+    run_for(r, world_paced(&r->world, CALM_US)); /* Dropped replicas leave the stores. */
     compare(r, false);
     restart_all(r);
     compare(r, true);

@@ -64,9 +64,16 @@ enum run_content {
     RUN_WRONG_MINORITY, /* Clients were told the true time amid wrong clocks. */
     RUN_TIME_AHEAD,     /* They were told it again after all clocks had been ahead. */
     RUN_EARLY,          /* Followers have answered writes before their leaders. */
-    RUN_USERS,          /* Commands of users have succeeded. */
-    RUN_DENIED,         /* Beside that, others were refused. */
-    RUN_SUBSCRIBERS,    /* Subscribers have got messages. The next two count only beside this. */
+    RUN_IN_ZONES,       /* This and the next three are those of enum layout_kind. */
+    RUN_IN_REGIONS,
+    RUN_WITH_FAR_NODE,
+    RUN_UNEVEN,
+    RUN_LONG_LINKS,
+    RUN_NARROW_LINKS,
+    RUN_REROUTED,
+    RUN_USERS,       /* Commands of users have succeeded. */
+    RUN_DENIED,      /* Beside that, others were refused. */
+    RUN_SUBSCRIBERS, /* Subscribers have got messages. The next two count only beside this. */
     RUN_DROPPED,
     RUN_SPARED,  /* No subscriber of another node was allowed to be disconnected. */
     RUN_STREAMS, /* Readers and consumers have got entries. The next two count only beside this. */
@@ -141,6 +148,7 @@ struct run_result {
     bool is_failed;
     char failure[512];
     enum plan_kind kind;
+    struct layout layout;
     unsigned nodes;
     uint32_t groups; /* including the metadata group */
     uint64_t virtual_us;
@@ -188,6 +196,7 @@ struct run_result {
 /* Runs one seed. See plan_init for forced_plan. A failure is explained in out_report. */
 void run_seed(uint64_t seed,
               enum plan_kind forced_plan,
+              enum layout_kind layout,
               bool is_trace_printed,
               struct run_result *out_result,
               struct buf *out_report);

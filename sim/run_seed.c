@@ -12,6 +12,8 @@
 #define PURPOSE_OPTIONS 1u
 /* Forced plans have all kinds of clients only from such a seed on. */
 #define SPLITS_SEED_SHIFT 5000u
+#define LONG_LINK_US (200 * MS_US)
+#define NARROW_LINK_BYTES_PER_S (20 * SIM_MBIT)
 
 static void on_key_ended(void *owner)
 {
@@ -95,6 +97,7 @@ static void run_init(struct run *r)
                 plan->env.groups,
                 plan->workload.clients);
     sim_network_init(&r->network, &r->world, &plan->network);
+    layout_apply(plan, &r->network);
     for (unsigned i = 0; i < plan->nodes; i++) {
         struct sim_env_options options = plan->env;
         options.skew_ppm = plan->skew_ppm[i];
@@ -243,6 +246,18 @@ static void note_clocks(const struct run *r, bool out_contains[RUN_CONTENT_COUNT
         r->world.has_wrong_minority && tally_is_contained(&r->times.told);
     out_contains[RUN_TIME_AHEAD] =
         r->world.clock_most_ms > 0 && r->times.told.done >= TALLY_DONE_MIN;
+}
+
+static void note_layout(const struct run *r, bool out_contains[RUN_CONTENT_COUNT])
+{
+    const struct layout *l = &r->plan.layout;
+    if (l->kind != LAYOUT_LOOPBACK) {
+        out_contains[RUN_IN_ZONES + l->kind - LAYOUT_ZONES] = true;
+        out_contains[RUN_LONG_LINKS] = l->round_trip_us >= LONG_LINK_US;
+        out_contains[RUN_NARROW_LINKS] =
+            l->bytes_per_s > 0 && l->bytes_per_s <= NARROW_LINK_BYTES_PER_S;
+        out_contains[RUN_REROUTED] = r->world.fault_count[SIM_FAULT_REROUTE] > 0;
+    }
 }
 
 static void note_users(const struct run *r, bool out_contains[RUN_CONTENT_COUNT])
@@ -401,6 +416,7 @@ static struct run_result run_result(const struct run *r)
     struct run_result result = {
         .is_failed = r->world.is_failed,
         .kind = r->plan.kind,
+        .layout = r->plan.layout,
         .nodes = r->plan.nodes,
         .groups = r->watch.group_count,
         .virtual_us = r->world.now_us,
@@ -447,6 +463,7 @@ static struct run_result run_result(const struct run *r)
     note_spreading(r, result.contains);
     note_locks(r, result.contains);
     note_clocks(r, result.contains);
+    note_layout(r, result.contains);
     note_users(r, result.contains);
     note_subscribers(r, result.contains);
     note_streams(r, result.contains);
@@ -472,6 +489,7 @@ static void restore(struct run *old, struct run_result *result)
     r->report = old->report;
     world_init(&r->world, prng_next(&old->prng), old->world.is_trace_printed);
     r->world.trace_hash = old->world.trace_hash;
+    r->world.round_trip_us = old->world.round_trip_us;
     r->prng = world_prng(&r->world, PURPOSE_OPTIONS);
     plan_init_restore(&r->plan, &old->plan, old->world.now_us, &r->prng);
     run_init(r);
@@ -491,6 +509,7 @@ static void restore(struct run *old, struct run_result *result)
 
 void run_seed(uint64_t seed,
               enum plan_kind forced_plan,
+              enum layout_kind layout,
               bool is_trace_printed,
               struct run_result *out_result,
               struct buf *out_report)
@@ -499,6 +518,7 @@ void run_seed(uint64_t seed,
     world_init(&r.world, seed, is_trace_printed);
     r.prng = world_prng(&r.world, PURPOSE_OPTIONS);
     make_plan(&r, forced_plan);
+    layout_pick(&r.plan, &r.world, layout);
     run_init(&r);
     if (r.plan.kind == PLAN_VOLUMES) {
         run_volumes(&r);

@@ -70,6 +70,7 @@ PLANS = [
             "transactions": {"runs": 300},
             "deaths": {"*": 1},
             "runs with early commits": {"answered": 100},
+            "runs with distances": {"long": 15, "*": 25},
             "large values": {"heavy": 1},
             **{f"runs with {x}": {"*": 100} for x in ["pages", "sets", "scripts", "waiters"]},
         },

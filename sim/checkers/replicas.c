@@ -148,7 +148,7 @@ static void excuse_term(struct watch *w, uint32_t g, uint64_t term)
 {
     for (unsigned i = 0; i < w->network->machine_count; i++) {
         uint64_t *passed_us = &w->network->machines[i]->passed_us[g];
-        if (*passed_us > 0 && w->world->now_us < *passed_us + PASS_US) {
+        if (*passed_us > 0 && w->world->now_us < *passed_us + world_paced(w->world, PASS_US)) {
             *passed_us = 0;
             w->groups[g].fixed_term++;
         }
@@ -394,7 +394,7 @@ static void fire_look(void *owner, void *item, uint64_t tag)
     (void)tag;
     watch_look(w);
     uint64_t gap_us = w->group_count > GROUPS_MANY ? LOOK_MANY_US : LOOK_US;
-    world_schedule(w->world, gap_us, fire_look, w, NULL, 0);
+    world_schedule(w->world, world_paced(w->world, gap_us), fire_look, w, NULL, 0);
 }
 
 void watch_start(struct watch *w)

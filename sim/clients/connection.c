@@ -196,7 +196,7 @@ void asker_send(struct asker *a, uint64_t patience_us)
     struct sim_network *n = a->workload->network;
     ensure(!a->is_busy && a->count > 0);
     a->is_busy = true;
-    world_schedule(n->world, patience_us, fire_give_up, a, NULL, ++a->batch);
+    world_schedule(n->world, world_paced(n->world, patience_us), fire_give_up, a, NULL, ++a->batch);
     if (a->conn != NULL) {
         on_connected(a);
         return;

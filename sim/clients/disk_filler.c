@@ -127,7 +127,7 @@ static void take_freeing(struct disk_filler *g, struct bytes error)
         g->since_us = g->world->now_us;
         g->state = g->keys == 0 ? DISK_FILLER_WAITING : DISK_FILLER_FREEING;
         ask(g);
-    } else if (g->world->now_us - g->since_us <= PATIENCE_US) {
+    } else if (g->world->now_us - g->since_us <= world_paced(g->world, PATIENCE_US)) {
         world_schedule(g->world, RETRY_US, fire_ask, g, NULL, 0);
     } else if (has_no_room(g)) {
         reached("sim: only the operator can free a disk");
@@ -144,10 +144,11 @@ static void take_waiting(struct disk_filler *g, bool is_ok)
 {
     if (is_ok) {
         finish(g);
-    } else if (g->world->now_us - g->since_us > PATIENCE_US && has_no_room(g)) {
+    } else if (g->world->now_us - g->since_us > world_paced(g->world, PATIENCE_US) &&
+               has_no_room(g)) {
         reached("sim: only the operator can free a disk");
         finish(g);
-    } else if (g->world->now_us - g->since_us > PATIENCE_US) {
+    } else if (g->world->now_us - g->since_us > world_paced(g->world, PATIENCE_US)) {
         world_fail(g->world, "all was deleted, and disks stay full");
     } else {
         world_schedule(g->world, RETRY_US, fire_ask, g, NULL, 0);

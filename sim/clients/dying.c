@@ -105,7 +105,7 @@ static void judge(struct dying_clients *g, int64_t last)
     if (g->phase == DYING_CLIENTS_LOOKING) {
         g->seen = last;
         g->phase = DYING_CLIENTS_WAITING;
-        schedule(g, WAIT_US_MAX, fire_ask);
+        schedule(g, world_paced(g->world, WAIT_US_MAX), fire_ask);
         return;
     }
     world_trace(g->world,
@@ -308,7 +308,12 @@ static void ask(struct dying_clients *g)
                           g);
     g->life++;
     if (g->phase != DYING_CLIENTS_PIPELINING) {
-        world_schedule(g->world, ANSWER_US, fire_no_answer, g, NULL, g->life);
+        world_schedule(g->world,
+                       world_paced(g->world, ANSWER_US),
+                       fire_no_answer,
+                       g,
+                       NULL,
+                       g->life);
     }
 }
 

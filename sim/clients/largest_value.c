@@ -21,6 +21,7 @@
 #define LIGHT_CLIENTS 3u
 #define CLIENTS (1 + LIGHT_CLIENTS)
 #define LIGHT_GAP_US_MAX (20 * MS_US)
+#define LIGHT_TRIPS 2u /* to the leader, and from there to a majority */
 #define LIGHT_US_MAX (500 * MS_US)
 #define KEY "heavy"
 
@@ -100,7 +101,7 @@ static void judge_light(struct heavy_client *c, const struct resp_value *v)
     h->longest_us = MAX(h->longest_us, took_us);
     if (v->type != RESP_TYPE_SIMPLE) {
         world_fail(h->world, "a small write is refused beside a large value");
-    } else if (took_us > LIGHT_US_MAX) {
+    } else if (took_us > LIGHT_US_MAX + world_trips_us(h->world, LIGHT_TRIPS)) {
         world_fail(h->world,
                    "a small write waited for %" PRIu64 " ms beside a large value of another group",
                    took_us / MS_US);

@@ -13,6 +13,7 @@
 #define READ_US (100 * MS_US)
 #define ROWS_US (2 * READ_US) /* reading the write's own row and an earlier entry's */
 #define WAYS_US (100 * MS_US) /* six network hops */
+#define WRITE_TRIPS 2u        /* to the leader, and from there to a majority */
 #define WRITE_GAP_US_MAX (50 * MS_US)
 #define READERS 240u
 #define WRITERS 1u /* several writers would wait for each other's rows */
@@ -171,7 +172,7 @@ static void set_read_time(struct slow_reads *s, uint64_t us)
 void slow_reads_start(struct slow_reads *s, uint64_t heartbeat_us)
 {
     ensure(s->askers == NULL);
-    s->write_us_max = ROWS_US + MAX(heartbeat_us, WAYS_US);
+    s->write_us_max = ROWS_US + MAX(heartbeat_us, WAYS_US) + world_trips_us(s->world, WRITE_TRIPS);
     world_trace(s->world, "rows take %" PRIu64 " ms to read", READ_US / MS_US);
     set_read_time(s, READ_US);
     s->askers = mem_alloc_zero(ASKERS * sizeof s->askers[0]);

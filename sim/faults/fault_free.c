@@ -5,6 +5,11 @@
 #define SAMPLE_US (100 * MS_US)
 /* A connection of this age has carried its greetings, and what the nodes owed each other. */
 #define LINK_AGE_US (500 * MS_US)
+/*
+ * The slowest answer that is still prompt is a pop over groups that meets a rival. It is woken in 4
+ * round trips, loses an attempt of 4, waits 8 for the rival, and reserves, fetches and votes in 8.
+ */
+#define PROMPT_TRIPS 24u
 
 struct span {
     uint64_t from_us;
@@ -23,8 +28,9 @@ static bool is_well(const struct sim_env *e)
 
 static bool is_link_well(const struct sim_network *n, unsigned a, unsigned b)
 {
-    return n->relinked_us[a][b] + LINK_AGE_US < n->world->now_us &&
-           n->relinked_us[b][a] + LINK_AGE_US < n->world->now_us && sim_network_is_linked(n, a, b);
+    return n->relinked_us[a][b] + world_paced(n->world, LINK_AGE_US) < n->world->now_us &&
+           n->relinked_us[b][a] + world_paced(n->world, LINK_AGE_US) < n->world->now_us &&
+           sim_network_is_linked(n, a, b);
 }
 
 bool fault_free_without(const struct fault_free *w, unsigned ignored)
@@ -65,6 +71,7 @@ static void fire_sample(void *owner, void *item, uint64_t tag)
 
 uint64_t fault_free_for(const struct fault_free *w, uint64_t from_us, uint64_t us)
 {
+    us += us > 0 ? world_trips_us(w->network->world, PROMPT_TRIPS) : 0;
     const struct span *spans = (const void *)w->spans.data;
     for (size_t i = 0; i < w->spans.size / sizeof spans[0]; i++) {
         uint64_t start_us = MAX(spans[i].from_us, from_us);

@@ -19,7 +19,10 @@ struct fault_free {
 void fault_free_init(struct fault_free *w, const struct watch *watch);
 void fault_free_deinit(struct fault_free *w);
 void fault_free_start(struct fault_free *w);
-/* Returns when a fault-free period has first lasted for `us` after from_us, or UINT64_MAX. */
+/*
+ * Returns when a fault-free period has first lasted for `us` after from_us, or UINT64_MAX. Unless
+ * `us` is 0, the round trips of one command are added to it.
+ */
 uint64_t fault_free_for(const struct fault_free *w, uint64_t from_us, uint64_t us);
 /* Returns whether the machines and the links between them are well now, ignoring one machine. */
 bool fault_free_without(const struct fault_free *w, unsigned ignored);

@@ -292,6 +292,10 @@ static bool inject_at_network(struct faults *f, enum sim_fault fault)
         world_fault(f->world, fault);
         links_delay(&f->links, us);
         return true;
+    case SIM_FAULT_REROUTE:
+        world_fault(f->world, fault);
+        links_reroute(&f->links, f->options.route_bytes_per_s_min);
+        return true;
     case SIM_FAULT_LATE:
         (void)sim_network_delay_last_bytes(f->network);
         return true;

@@ -18,6 +18,7 @@ struct faults_options {
     unsigned weight[SIM_FAULT_COUNT]; /* relative frequency; 0 means never */
     uint64_t gap_us_max;              /* longest time between two faults */
     uint64_t clock_offset_ms_max;     /* how far jumps may take a clock from its start */
+    uint64_t route_bytes_per_s_min;   /* of a new route; 0 means unlimited */
     enum clock_faults clocks;
     unsigned end_per_mille;       /* chance of a fault when a client sees a key expire */
     unsigned deal_per_mille;      /* chance of a fault per multi-group transaction */

@@ -8,6 +8,7 @@
 #define PURPOSE_LINKS 901u
 #define SWIZZLE_STEP_US_MAX (700 * MS_US)
 #define LOSS_PER_MILLE_MAX 200
+#define RATE_DOUBLINGS 4u
 #define DELAY_US_MAX (300 * MS_US)
 #define ALL_LINKS UINT64_MAX
 
@@ -344,6 +345,53 @@ void links_delay_between(struct links *l,
     world_trace(l->network->world, "link n%u to n%u is slow", from + 1, to + 1);
     set_quality(l, which, 0, delay_us);
     world_schedule(l->network->world, us, fire_good_again, l, NULL, which);
+}
+
+/* ---- distances and rates --------------------------------------------------------------------- */
+
+void links_draw_routes(struct sim_network *n,
+                       struct prng *p,
+                       unsigned a,
+                       unsigned b,
+                       uint64_t bytes_per_s_min)
+{
+    uint64_t most_us = n->world->round_trip_us;
+    uint64_t any_us = prng_below(p, most_us + 1);
+    uint64_t choices_us[] = {0, any_us, any_us, most_us};
+    uint64_t us = choices_us[prng_below(p, COUNT_OF(choices_us))];
+    n->routes[a][b].delay_us = prng_between(p, us / 3, us - us / 3);
+    n->routes[b][a].delay_us = us - n->routes[a][b].delay_us;
+    n->routes[a][b].bytes_per_s = bytes_per_s_min << prng_below(p, RATE_DOUBLINGS);
+    n->routes[b][a].bytes_per_s = bytes_per_s_min << prng_below(p, RATE_DOUBLINGS);
+}
+
+void links_trace_routes(struct sim_network *n, unsigned a, unsigned b)
+{
+    world_trace(n->world,
+                "route n%u to n%u: %" PRIu64 " us and %" PRIu64 " Mbit/s, back %" PRIu64
+                " and %" PRIu64,
+                a + 1,
+                b + 1,
+                n->routes[a][b].delay_us,
+                n->routes[a][b].bytes_per_s / SIM_MBIT,
+                n->routes[b][a].delay_us,
+                n->routes[b][a].bytes_per_s / SIM_MBIT);
+}
+
+void links_reroute(struct links *l, uint64_t bytes_per_s_min)
+{
+    unsigned from = 0;
+    unsigned to = 0;
+    random_link(l, &from, &to);
+    bool is_all = prng_chance(&l->prng, 500);
+    for (unsigned a = 0; a < l->network->machine_count; a++) {
+        for (unsigned b = 0; b < a; b++) {
+            if (is_all || (a == MAX(from, to) && b == MIN(from, to))) {
+                links_draw_routes(l->network, &l->prng, a, b, bytes_per_s_min);
+                links_trace_routes(l->network, a, b);
+            }
+        }
+    }
 }
 
 void links_heal(struct links *l)

@@ -47,6 +47,18 @@ void links_delay_between(struct links *l,
                          unsigned to,
                          uint64_t delay_us,
                          uint64_t us);
+/*
+ * Gives each direction between two machines a random distance, within the world's round trip, and
+ * a random rate of at least bytes_per_s_min. If that is 0, there is no limit.
+ */
+void links_draw_routes(struct sim_network *n,
+                       struct prng *p,
+                       unsigned a,
+                       unsigned b,
+                       uint64_t bytes_per_s_min);
+void links_trace_routes(struct sim_network *n, unsigned a, unsigned b);
+/* Draws new routes for one link or for all. They stay, also after healing. */
+void links_reroute(struct links *l, uint64_t bytes_per_s_min);
 void links_heal(struct links *l);
 
 #endif

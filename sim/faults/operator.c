@@ -95,8 +95,8 @@ static bool is_restarting(const struct admin *o, const struct sim_env *e)
 bool admin_may_kill(const struct admin *o, const struct sim_env *e)
 {
     return !o->options.is_gentle || e->number == 0 ||
-           (o->world->now_us >= o->killed_us + GENTLE_GAP_US && count(o, is_restarting) == 0 &&
-            has_spare(o) && watch_can_spare(o->watch, e->index));
+           (o->world->now_us >= o->killed_us + world_paced(o->world, GENTLE_GAP_US) &&
+            count(o, is_restarting) == 0 && has_spare(o) && watch_can_spare(o->watch, e->index));
 }
 
 static bool has_old_address(const struct admin *o, const struct sim_env *e)
@@ -269,7 +269,8 @@ static void act(struct admin *o)
     action_fn action = actions[prng_below(&o->prng, COUNT_OF(actions))];
     if (act_anywhere(o, is_short ? join : action)) {
         o->is_waiting = prng_chance(&o->prng, 400);
-        uint64_t gap_us = o->is_waiting ? WAIT_US : prng_below(&o->prng, o->options.gap_us_max);
+        uint64_t gap_us = o->is_waiting ? world_paced(o->world, WAIT_US)
+                                        : prng_below(&o->prng, o->options.gap_us_max);
         o->act_us = o->world->now_us + gap_us;
     }
 }

@@ -143,7 +143,7 @@ void orders_tick(struct orders *o)
             } while (o->gateway->is_vacant);
             const char *address = o->gateway->addresses[SIM_PORT_CLIENT];
             o->conn = sim_connect(n, sim_host_of_client(ORDERS_CLIENT), address, &events, o);
-            o->due_us = n->world->now_us + PATIENCE_US;
+            o->due_us = n->world->now_us + world_paced(n->world, PATIENCE_US);
         }
     }
 }

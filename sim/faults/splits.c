@@ -9,6 +9,7 @@
 #define STRIKE_PER_MILLE 400 /* for each turn in a step, so that not only its first is hit */
 #define CUT_US_MAX (6 * SECOND_US)
 #define JOB_OPERATIONS_MAX 5u
+#define PAUSE_TRIPS 4u /* The followers apply SPLIT, and then the child holds an election. */
 #define PAUSE_US_MAX SECOND_US
 
 static const struct watch *watch_of(const struct splitter *s)
@@ -90,7 +91,8 @@ static void fire_tick(void *owner, void *item, uint64_t tag)
     }
     if (s->options.is_calm &&
         (watch_of(s)->snapshots > 0 ||
-         (s->applied_us > 0 && world->now_us > s->applied_us + PAUSE_US_MAX))) {
+         (s->applied_us > 0 &&
+          world->now_us > s->applied_us + PAUSE_US_MAX + world_trips_us(world, PAUSE_TRIPS)))) {
         world_fail(world, "a calm split causes a snapshot or a long pause");
     }
     if (splitter_count(s) > 0) {

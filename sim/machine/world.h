@@ -38,6 +38,7 @@
     SIM_FAULT(SWIZZLE, "swizzle")                                                                  \
     SIM_FAULT(LOSS, "loss")                                                                        \
     SIM_FAULT(DELAY, "delay")                                                                      \
+    SIM_FAULT(REROUTE, "reroute")                                                                  \
     SIM_FAULT(LATE, "late-bytes")                                                                  \
     SIM_FAULT(WIPE, "wipe")                                                                        \
     SIM_FAULT(FILL, "fill")                                                                        \
@@ -89,6 +90,7 @@ struct world {
     bool has_wrong_minority; /* Clocks have been wrong that those two do not count. */
     uint64_t time_right_us;  /* Commands that are sent from then on must meet the true time. */
     uint64_t spent_us;       /* when a disk last had no room even for deletions; 0 if never */
+    uint64_t round_trip_us;  /* No link of the layout is longer at any time. */
     /* private */
     struct world_event *heap;
     size_t heap_count;
@@ -101,6 +103,21 @@ void world_deinit(struct world *w);
 
 /* Returns an independent random stream that depends only on the seed and the purpose. */
 struct prng world_prng(const struct world *w, uint64_t purpose);
+
+/* A deadline for something that takes a known number of round trips is extended by this. */
+static inline uint64_t world_trips_us(const struct world *w, unsigned trips)
+{
+    return trips * w->round_trip_us;
+}
+
+/*
+ * Stretches a time that suits loopback, in any unit, by ten round trips for each second. It is for
+ * the pace of a run, and for the patience with work of many steps.
+ */
+static inline uint64_t world_paced(const struct world *w, uint64_t time)
+{
+    return time + time * world_trips_us(w, 10) / SECOND_US;
+}
 
 /* Calls fire(owner, item, tag) after delay_us. Simultaneous events fire in scheduling order. */
 void world_schedule(struct world *w,

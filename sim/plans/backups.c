@@ -91,8 +91,9 @@ void plan_init_restore(struct plan *plan, const struct plan *old, uint64_t old_u
     *plan = (struct plan){
         .kind = PLAN_BACKUPS,
         .nodes = sizes[prng_below(p, COUNT_OF(sizes))],
-        .faults_us = FAULTS_US,
+        .faults_us = old->faults_us,
         .network = old->network,
+        .layout = old->layout,
         .env = old->env,
         .faults = old->faults,
     };

@@ -50,7 +50,7 @@ static void check(const struct stage *s, bool is_true, const char *otherwise)
 
 static void await(const struct stage *s, cue_fn is_true, const char *otherwise)
 {
-    uint64_t until_us = s->run->world.now_us + PATIENCE_US;
+    uint64_t until_us = s->run->world.now_us + world_paced(&s->run->world, PATIENCE_US);
     while (is_running(s) && !is_true(s)) {
         check(s, s->run->world.now_us < until_us, otherwise);
         run_for(s->run, TICK_US);
@@ -203,7 +203,7 @@ static bool ask(struct stage *s, const char *before, uint64_t number, const char
 /* Repeats a command, each time for a key or lock that nobody has used, until it succeeds. */
 static void insist(struct stage *s, const char *before, const char *after)
 {
-    uint64_t until_us = s->run->world.now_us + PATIENCE_US;
+    uint64_t until_us = s->run->world.now_us + world_paced(&s->run->world, PATIENCE_US);
     while (is_running(s) && !ask(s, before, s->run->world.events, after)) {
         check(s, s->run->world.now_us < until_us, "a command fails again and again");
     }
@@ -216,7 +216,7 @@ static void make_progress(struct stage *s)
 {
     await(s, is_calm, "the nodes do not connect");
     insist(s, "SET {copies}", " x PX 100");
-    run_for(s->run, SIGHTING_US);
+    run_for(s->run, world_paced(&s->run->world, SIGHTING_US));
 }
 
 static void restore(struct stage *s)
@@ -496,7 +496,7 @@ void run_copies(struct run *r)
     }
     if (!is_older) {
         await(&s, has_lineages, "the level does not rise");
-        run_for(r, SIGHTING_US); /* The map becomes durable meanwhile. */
+        run_for(r, world_paced(&r->world, SIGHTING_US)); /* The map becomes durable meanwhile. */
     }
     for (unsigned i = 0; i < (is_older ? 1 : STORIES); i++) {
         await(&s, is_whole, "the cluster does not become whole");

@@ -114,7 +114,7 @@ static bool write_keys(struct story *s, unsigned count, uint64_t value_bytes)
 
 static void write_soon(struct story *s, uint64_t value_bytes, const char *otherwise)
 {
-    uint64_t until_us = s->run->world.now_us + PATIENCE_US;
+    uint64_t until_us = s->run->world.now_us + world_paced(&s->run->world, PATIENCE_US);
     while (is_running(s) && !write_keys(s, 1, value_bytes)) {
         expect(s, s->run->world.now_us < until_us, otherwise);
         run_for(s->run, RETRY_US);
@@ -151,9 +151,9 @@ static void check_recovery(struct story *s)
 static void await_leaders(struct story *s, uint32_t groups)
 {
     const struct watch *w = &s->run->watch;
-    uint64_t until_us = s->run->world.now_us + 3 * PATIENCE_US;
+    uint64_t until_us = s->run->world.now_us + 3 * world_paced(&s->run->world, PATIENCE_US);
     do {
-        run_for(s->run, QUIET_US);
+        run_for(s->run, world_paced(&s->run->world, QUIET_US));
         expect(s, s->run->world.now_us < until_us, "the groups do not settle");
     } while (is_running(s) &&
              !(w->group_count >= groups && watch_is_placed(w) && watch_can_commit(w)));
@@ -223,7 +223,7 @@ static void flood(struct story *s)
     for (unsigned i = 0; i < FLOOD_BATCHES; i++) {
         expect(s, write_somehow(s), "a write is refused although keys can be evicted");
     }
-    run_for(s->run, QUIET_US);
+    run_for(s->run, world_paced(&s->run->world, QUIET_US));
     uint64_t bytes = evictions_measure(s->evictions);
     expect(s, is_near_limit(s, s->evictions->peak_bytes), "writes outrun the evictions");
     expect(s, bytes <= s->limit.bytes, "the data stays above the limit");
@@ -251,7 +251,7 @@ static int64_t count_entries(const struct watch *w)
 /* Hand-overs and late watermarks add entries too, so one silent round of several is enough. */
 static void read_quietly(struct story *s)
 {
-    uint64_t until_us = s->run->world.now_us + PATIENCE_US;
+    uint64_t until_us = s->run->world.now_us + world_paced(&s->run->world, PATIENCE_US);
     for (bool is_silent = false; !is_silent && is_running(s);) {
         int64_t before = count_entries(&s->run->watch);
         struct asker *a = begin(s);
@@ -259,7 +259,7 @@ static void read_quietly(struct story *s)
             asker_add(a, "%s %sstory%u", i % 2 == 0 ? "STRLEN" : "TOUCH", s->tag, s->key_count - i);
         }
         expect(s, ask(s), "a read fails at the limit");
-        run_for(s->run, QUIET_US);
+        run_for(s->run, world_paced(&s->run->world, QUIET_US));
         is_silent = before >= 0 && count_entries(&s->run->watch) == before;
         expect(s, s->run->world.now_us < until_us, "the logs of a cache grow without writes");
     }
@@ -269,10 +269,13 @@ static void refuse(struct story *s)
 {
     configure(s, evictions_measure(s->evictions) + s->room_bytes / ROOM_KEYS, "noeviction");
     (void)write_somehow(s);
-    run_for(s->run, QUIET_US);
+    run_for(s->run, world_paced(&s->run->world, QUIET_US));
     expect(s, is_near_limit(s, evictions_measure(s->evictions)), "writes outrun the refusals");
     configure(s, evictions_measure(s->evictions) - s->room_bytes / 4, "noeviction");
-    run_for(s->run, QUIET_US); /* Each leader has to hear that the others cannot evict either. */
+    run_for(
+        s->run,
+        world_paced(&s->run->world,
+                    QUIET_US)); /* Each leader has to hear that the others cannot evict either. */
     asker_add(begin(s), "SET refused x");
     asker_add(&s->asker, "EXISTS refused");
     expect(s, !ask(s) && was_told(s, "-OOM ") && was_told(s, ":0"), "noeviction takes a write");
@@ -302,7 +305,7 @@ static void evict_all(struct story *s)
     asker_add(begin(s), "LOCK.ACQUIRE above first TTL 60000");
     asker_add(&s->asker, "LOCK.BREAK above");
     expect(s, ask(s) && was_told(s, "*3"), "no lock is granted above the limit");
-    run_for(s->run, QUIET_US);
+    run_for(s->run, world_paced(&s->run->world, QUIET_US));
     asker_add(begin(s), "DBSIZE");
     expect(s, ask(s) && was_told(s, ":0"), "keys stay above the limit");
     configure(s, 0, "noeviction");

@@ -22,6 +22,9 @@
 #define SLOW_JOB_US_MIN (250 * MS_US)
 #define SLOW_JOB_US_MAX (400 * MS_US)
 #define QUICK_US SLOW_JOB_US_MIN
+#define WRITE_TRIPS 2u
+/* An election timeout, two rounds of votes, a first entry and the write, with one split vote. */
+#define FAILOVER_TRIPS 12u
 #define FAILOVER_CLIENT (SIM_CLIENTS_MAX - 1)
 #define INPUT_BYTES_MAX (64u * KIB)
 #define KEY_BYTES 24
@@ -122,7 +125,8 @@ static void on_read(void *owner, struct bytes bytes)
     }
     sim_conn_hangup(b->conn);
     b->conn = NULL;
-    bool is_quick = b->failover->world->now_us - b->tried_us < QUICK_US;
+    bool is_quick = b->failover->world->now_us - b->tried_us <
+                    QUICK_US + world_trips_us(b->failover->world, WRITE_TRIPS);
     if (is_ok && (is_quick || b->failover->harm == HARM_DEATH)) {
         prober_finish(b);
     } else {
@@ -208,7 +212,8 @@ static void fire_release(void *owner, void *item, uint64_t tag)
 
 static uint64_t limit_us(const struct failover *p)
 {
-    return p->harm == HARM_DEATH ? FAILOVER_LIMIT_US : FAILOVER_DISK_LIMIT_US;
+    return (p->harm == HARM_DEATH ? FAILOVER_LIMIT_US : FAILOVER_DISK_LIMIT_US) +
+           world_trips_us(p->world, FAILOVER_TRIPS);
 }
 
 /*
@@ -274,7 +279,7 @@ static void harm_victim(struct failover *p)
         sim_env_crowd(e, prng_between(&p->prng, reserve / 6, reserve / 2));
         return;
     case HARM_SLOW_DISK:
-        sim_env_slow_disk(e, FAILOVER_DISK_LIMIT_US, SLOW_JOB_US_MAX);
+        sim_env_slow_disk(e, limit_us(p), SLOW_JOB_US_MAX);
         e->slow_job_us_min = SLOW_JOB_US_MIN;
         return;
     case HARM_COUNT:

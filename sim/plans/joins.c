@@ -83,7 +83,8 @@ void run_joins(struct run *r)
         world_fail(world, "too little happened: the new replica needs no snapshot");
     }
     joiner->disk_bytes_per_s = 0;
-    run_for(r, PATIENCE_US); /* The asker's timers must fire before it is freed. */
+    /* The asker's timers must fire before it is freed. */
+    run_for(r, world_paced(&r->world, PATIENCE_US));
     if (!w.asker.is_busy) {
         asker_hang_up(&w.asker);
     }

@@ -10,6 +10,7 @@
 #define GAP_US_MAX (1500 * MS_US)
 #define DELIVERIES_MAX 20u /* loop events between the transaction and the gateway's death */
 #define ABLE_US (10 * SECOND_US)
+#define TURN_TRIPS 64u /* The living gateways may wait so long for their turns at a busy key. */
 #define AIM_LOOK_US 50u
 #define AIM_US_MAX SECOND_US
 #define PATIENCE_US (2 * SECOND_US) /* wait for a transaction; the node may have no client */
@@ -87,7 +88,7 @@ static bool look(struct orphans *o)
         world_trace(o->world, "%" PRIu64 " transactions of %s are open", count, o->victim->name);
     }
     if (!watch_can_commit(o->watch)) {
-        if (now_us - o->died_us > ABLE_US) {
+        if (now_us - o->died_us > world_paced(o->world, ABLE_US)) {
             world_fail(o->world,
                        "a group commits nothing %" PRIu64 " s after a death",
                        ABLE_US / SECOND_US);
@@ -102,7 +103,7 @@ static bool look(struct orphans *o)
     if (count > 0) {
         uint64_t since_us = now_us - o->able_us;
         o->longest_us = MAX(o->longest_us, since_us);
-        if (since_us > ORPHANS_LIMIT_US) {
+        if (since_us > world_paced(o->world, ORPHANS_LIMIT_US)) {
             world_fail(o->world,
                        "%" PRIu64 " transactions of %s are open, %" PRIu64
                        " ms after all groups could commit",
@@ -111,8 +112,9 @@ static bool look(struct orphans *o)
                        since_us / MS_US);
         }
     }
-    bool is_over = now_us - o->able_us > ORPHANS_LIMIT_US;
-    if (is_over && deals_waits_since(o->deals) < o->able_us) {
+    uint64_t turn_us = world_trips_us(o->world, TURN_TRIPS);
+    bool is_over = now_us - o->able_us > world_paced(o->world, ORPHANS_LIMIT_US);
+    if (is_over && deals_waits_since(o->deals) < o->able_us - MIN(o->able_us, turn_us)) {
         world_fail(o->world, "a client waits, though the keys of %s are free", o->victim->name);
     }
     return is_over;

@@ -14,6 +14,7 @@
 #include "sim/clients/znodes/znodes.h"
 #include "sim/faults/faults.h"
 #include "sim/faults/splits.h"
+#include "sim/plans/layout.h"
 #include "sim/plans/members_stories.h"
 
 #define PLAN_FOUNDERS_MAX 5u
@@ -104,6 +105,7 @@ struct plan {
     uint64_t faults_us;   /* minimum length of the fault phase */
     char cluster[PLAN_CLUSTER_BYTES];
     struct sim_network_options network;
+    struct layout layout;
     struct sim_env_options env; /* shared by all nodes, except for clock skew */
     int64_t skew_ppm[SIM_NODES_MAX];
     uint32_t weights[SIM_NODES_MAX]; /* 0: the default */

@@ -259,7 +259,8 @@ void run_restarts(struct run *r)
     restart(s, r->nodes, r->plan.nodes);
     await(s, are_idle, PATIENCE_US, "a client of a stopped node still waits");
     world_trace(&r->world, "the longest pause was %" PRIu64 " ms", s->longest_us / MS_US);
-    run_for(r, PATIENCE_US); /* The askers' timers must fire before they are freed. */
+    /* The askers' timers must fire before they are freed. */
+    run_for(r, world_paced(&r->world, PATIENCE_US));
     for (struct prober *b = s->probers; b < s->probers + s->prober_count; b++) {
         asker_deinit(&b->asker);
     }

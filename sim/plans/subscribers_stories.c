@@ -42,8 +42,9 @@ static uint64_t copies_of(const struct run *r, unsigned machine)
 
 static void await_whole(struct run *r)
 {
-    uint64_t until_us = r->world.now_us + PATIENCE_US;
-    for (unsigned ticks = 0; !r->world.is_failed && ticks < REST_US / TICK_US;) {
+    uint64_t until_us = r->world.now_us + world_paced(&r->world, PATIENCE_US);
+    for (unsigned ticks = 0;
+         !r->world.is_failed && ticks < world_paced(&r->world, REST_US) / TICK_US;) {
         run_for(r, TICK_US);
         for (unsigned m = 0; m < r->plan.nodes; m++) {
             r->subscribers.copies_had[m] |= copies_of(r, m);
@@ -72,7 +73,7 @@ static void strike_idle(struct run *r, struct sim_env *e)
     while (p->asker.is_busy && !r->world.is_failed) {
         run_for(r, TICK_US);
     }
-    run_for(r, REST_US);
+    run_for(r, world_paced(&r->world, REST_US));
     uint64_t way = prng_below(&r->prng, 3);
     if (way == 0) {
         uint64_t us = prng_between(&r->prng, REST_US, PAUSE_US_MAX);
@@ -144,8 +145,8 @@ static void tell_lasting_cut(struct run *r)
     faults_start(&r->faults);
     run_for(r, SECOND_US);
     world_fault(&r->world, SIM_FAULT_CUT);
-    links_cut_between(&r->faults.links, a, b, LASTING_CUT_US);
-    run_for(r, LASTING_CUT_US - r->plan.faults_us);
+    links_cut_between(&r->faults.links, a, b, world_paced(&r->world, LASTING_CUT_US));
+    run_for(r, world_paced(&r->world, LASTING_CUT_US) - r->plan.faults_us);
 }
 
 void run_subscribers(struct run *r)

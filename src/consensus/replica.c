@@ -388,6 +388,9 @@ void replica_receive(struct replica *r,
         struct engine_message fits = *m;
         bool is_taken = m->append.count > 0 && replica_takes_entries(r, payload_bytes(m));
         fits.append.count = is_taken && !outruns_apply(r, m) ? fitting_count(r, m) : 0;
+        if (fits.append.count < m->append.count) {
+            reached("consensus: entries are refused");
+        }
         replica_pull_append(r, route, &fits);
         return;
     }

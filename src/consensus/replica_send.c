@@ -320,6 +320,9 @@ static void send_heartbeats(struct replica *r,
  */
 static void restart_stream(struct follower *f, uint64_t index)
 {
+    if (index < f->sent && f->refused != index + 1) {
+        reached("consensus: entries are sent again");
+    }
     f->refused = index < f->sent ? index + 1 : 0;
     f->sent = index;
     f->acknowledged = 0;

@@ -76,7 +76,8 @@ void tool_sleep(struct tool *t, uint64_t us)
 
 static uint64_t deadline_us(const struct tool *t)
 {
-    return t->world->now_us + (t->faults->is_on ? SHORT_PATIENCE_US : PATIENCE_US);
+    return t->world->now_us +
+           world_paced(t->world, t->faults->is_on ? SHORT_PATIENCE_US : PATIENCE_US);
 }
 
 /* ---- the connection -------------------------------------------------------------------------- */

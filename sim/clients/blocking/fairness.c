@@ -12,8 +12,6 @@
 #define KILL_TICK_US 300u
 #define PLACE_PATIENCE_US (3 * SECOND_US) /* for a ticket, or for all to be in the queue */
 #define STEP_PATIENCE_US (8 * SECOND_US)
-/* No promise can have lapsed within this time, even by a fast clock. */
-#define UNLAPSED_US (WAIT_PROMISE_MS * MS_US * 9 / 10)
 #define WAITERS_MIN 4u
 #define VANISH_PER_MILLE 150
 #define EXODUS_PER_MILLE 100
@@ -146,13 +144,21 @@ static struct caller *first_from(struct lineups *l, struct caller *from)
 
 /* ---- judging --------------------------------------------------------------------------------- */
 
+/* Returns for how long a promise certainly lasts. A new route may have changed that meanwhile. */
+static uint64_t unlapsed_us(const struct lineups *l, unsigned leader)
+{
+    uint32_t trips = l->world->fault_count[SIM_FAULT_REROUTE] == 0 ? WAIT_PROMISE_TRIPS : 0;
+    return env_patience_ms(&l->network->machines[leader]->env, WAIT_PROMISE_MS, trips) * MS_US * 9 /
+           10;
+}
+
 /* Returns whether the leader has kept all waiters in its queue, and all promises, in this step. */
 static bool is_step_clean(const struct lineups *l)
 {
     const struct lineup_step *s = &l->step;
     struct lineup_leader leader = find_leader(l);
     if (s->awaits_heir || leader.node != s->leader.node || leader.term != s->leader.term ||
-        leader.node == WATCH_NOBODY || l->world->now_us - s->led_us > UNLAPSED_US) {
+        leader.node == WATCH_NOBODY || l->world->now_us - s->led_us > unlapsed_us(l, leader.node)) {
         return false;
     }
     for (unsigned i = 0; i < l->network->machine_count; i++) {
@@ -323,7 +329,7 @@ static void kill_leader(struct lineups *l, unsigned node)
 static void join(struct lineups *l)
 {
     bool is_placed = are_gone_noticed(l) && are_all_known(l, WATCH_NOBODY);
-    if (!is_placed && l->world->now_us < l->phase_us + PLACE_PATIENCE_US) {
+    if (!is_placed && l->world->now_us < l->phase_us + world_paced(l->world, PLACE_PATIENCE_US)) {
         tick_after(l, TICK_US);
         return;
     }
@@ -407,7 +413,7 @@ static void stand(struct lineups *l)
     struct lineup_leader leader = find_leader(l);
     bool is_empty = first_from(l, l->waiters) == NULL;
     bool is_ready = leader.node != WATCH_NOBODY && are_all_known(l, leader.node);
-    bool is_late = l->world->now_us > l->phase_us + PLACE_PATIENCE_US;
+    bool is_late = l->world->now_us > l->phase_us + world_paced(l->world, PLACE_PATIENCE_US);
     if ((is_empty && l->has_pushed) || (is_late && !are_gone_noticed(l))) {
         end_round(l);
     } else if (are_gone_noticed(l) && (is_ready || is_late || is_empty || l->is_excused)) {
@@ -442,7 +448,8 @@ static void serve(struct lineups *l)
         world_fail(l->world,
                    "element %" PRIu32 " is not given to any waiter that is still there",
                    l->pusher.call.first_element);
-    } else if (!l->is_draining && l->world->now_us > l->phase_us + STEP_PATIENCE_US) {
+    } else if (!l->is_draining &&
+               l->world->now_us > l->phase_us + world_paced(l->world, STEP_PATIENCE_US)) {
         end_round(l);
     } else {
         tick_after(l, TICK_US);

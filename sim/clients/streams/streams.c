@@ -270,7 +270,8 @@ static void fire_audit(void *owner, void *item, uint64_t tag)
 static void act_later(struct stream_client *c)
 {
     struct streams *s = c->streams;
-    uint64_t us = s->is_draining ? 0 : prng_between(&s->prng, 1, THINK_US_MAX);
+    uint64_t most_us = world_paced(c->asker.workload->world, THINK_US_MAX);
+    uint64_t us = s->is_draining ? 0 : prng_between(&s->prng, 1, most_us);
     world_schedule(s->history.world, us, fire_act, s, c, 0);
 }
 

@@ -390,7 +390,9 @@ static void act(struct znodes_client *c)
 {
     struct znodes_conn *k = c->current;
     struct znodes_conn *former = former_of(c);
-    uint64_t patience_us = k->talk != NULL ? zk_talk_patience_us(k->talk) : CONNECT_PATIENCE_US;
+    uint64_t patience_us = k->talk != NULL
+                               ? zk_talk_patience_us(k->talk)
+                               : world_paced(c->all->workload->world, CONNECT_PATIENCE_US);
     if (former->conn != NULL && prng_chance(&c->author.prng, 800)) {
         add_pipeline(former);
         flush(former);

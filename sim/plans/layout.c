@@ -1,0 +1,170 @@
+#include "sim/plans/layout.h"
+
+#include "base/assert.h"
+#include "base/crc.h"
+#include "sim/plans/plan.h"
+
+#define PURPOSE_LAYOUT 0x6c61796f757400u
+#define PURPOSE_ROUTES (PURPOSE_LAYOUT - 1)
+#define LOOPBACK_PER_MILLE 500
+#define REROUTE_PER_MILLE 400 /* share of the distant runs with random faults */
+#define REROUTE_PART 5u       /* of the weight of all other faults */
+#define FAULTS_US_MAX (70 * SECOND_US)
+/* A share of the limit may be in flight. Here that is one key, so each takes a round trip. */
+#define CACHE_REQUEST_MS 10000u
+#define SESSION_S_MAX 30u /* The checker needs each timeout to be granted as it was asked for. */
+#define SITES 3u
+#define ZONES_US_MAX (4 * MS_US)
+#define ROUND_TRIP_US_MAX (400 * MS_US)
+#define RATE_MIN (10 * SIM_MBIT)
+#define RATE_MAX (200 * SIM_MBIT)
+
+const char *layout_name(enum layout_kind kind)
+{
+    static const char *const names[] =
+        {"loopback", "zones", "regions", "far", "uneven", "distant", "any"};
+    ensure(kind < COUNT_OF(names));
+    return names[kind];
+}
+
+/* These stories time their steps, or judge pauses, as within one region. */
+static bool needs_one_region(const struct plan *plan)
+{
+    switch ((unsigned)plan->kind) {
+    case PLAN_RESTARTS:
+    case PLAN_CUTS:
+    case PLAN_LEASES:
+    case PLAN_SPREAD:
+        return true;
+    default:
+        return false;
+    }
+}
+
+static enum layout_kind pick_kind(const struct plan *plan, struct prng *p, enum layout_kind wanted)
+{
+    bool is_loopback = prng_chance(p, LOOPBACK_PER_MILLE);
+    enum layout_kind distant = (enum layout_kind)prng_between(p, LAYOUT_ZONES, LAYOUT_UNEVEN);
+    bool has_own_routes = plan->kind == PLAN_ZONES;
+    if (plan->nodes == 1 || has_own_routes || wanted == LAYOUT_LOOPBACK ||
+        (wanted == LAYOUT_ANY && is_loopback)) {
+        return LAYOUT_LOOPBACK;
+    }
+    if (needs_one_region(plan)) {
+        return LAYOUT_ZONES;
+    }
+    return wanted < LAYOUT_DISTANT ? wanted : distant;
+}
+
+/* The usual distances are the most frequent, and the limit itself is not rare. */
+static uint64_t pick_round_trip_us(struct prng *p)
+{
+    static const uint64_t most_ms[] = {20, 40, 80, 80, 160, 320, 600};
+    uint64_t most_us = most_ms[prng_below(p, COUNT_OF(most_ms))] * MS_US;
+    uint64_t us = prng_between(p, most_us / 2, most_us);
+    return MIN(us, ROUND_TRIP_US_MAX);
+}
+
+static uint64_t pick_rate(struct prng *p)
+{
+    uint64_t rates[] = {0, RATE_MIN, prng_between(p, RATE_MIN, RATE_MAX)};
+    return rates[prng_below(p, COUNT_OF(rates))];
+}
+
+/*
+ * A run has about as many operations and faults at any distance, in a longer time. The timeouts
+ * that a plan sets grow too, as an operator would choose them. The defaults must adapt by
+ * themselves.
+ */
+static void slow_down(struct plan *plan, const struct world *w)
+{
+    uint64_t *times_us[] = {
+        &plan->faults.gap_us_max,
+        &plan->admin.gap_us_max,
+        &plan->splitter.gap_us_max,
+        &plan->network.connect_timeout_us_max,
+        &plan->workload.timeout_us,
+        &plan->acl_clients.change_gap_us_max,
+        &plan->cache.change_gap_us_max,
+        &plan->deals.pipeline_period_us,
+        &plan->subscribers.think_us_max,
+        &plan->workload.think_us_max,
+        &plan->deals.think_us_max,
+        &plan->waiters.think_us_max,
+        &plan->lock_clients.think_us_max,
+        &plan->acl_clients.think_us_max,
+        &plan->cache.think_us_max,
+        &plan->znodes.think_us_max,
+    };
+    uint32_t *times_ms[] = {
+        &plan->env.request_timeout_ms,
+        &plan->env.down_ms,
+        &plan->env.down_out_ms,
+        &plan->dying_clients.request_timeout_ms,
+    };
+    for (size_t i = 0; i < COUNT_OF(times_us); i++) {
+        *times_us[i] = world_paced(w, *times_us[i]);
+    }
+    for (size_t i = 0; i < COUNT_OF(times_ms); i++) {
+        *times_ms[i] = (uint32_t)world_paced(w, *times_ms[i]);
+    }
+    /* The long plans have time to spare, and are extended if they fall short of their minimums. */
+    plan->faults_us = MAX(plan->faults_us, MIN(world_paced(w, plan->faults_us), FAULTS_US_MAX));
+    plan->znodes.timeout_s = (unsigned)MIN(world_paced(w, plan->znodes.timeout_s), SESSION_S_MAX);
+}
+
+static void add_reroutes(struct faults_options *o, uint64_t bytes_per_s)
+{
+    unsigned sum = 0;
+    for (unsigned i = 0; i < SIM_FAULT_COUNT; i++) {
+        sum += o->weight[i];
+    }
+    o->weight[SIM_FAULT_REROUTE] = sum / REROUTE_PART;
+    o->route_bytes_per_s_min = bytes_per_s;
+}
+
+void layout_pick(struct plan *plan, struct world *world, enum layout_kind wanted)
+{
+    /* The tests run the first seeds of each plan, which should not all have the same layouts. */
+    struct bytes name = bytes_of_text(plan_name(plan->kind));
+    struct prng p = world_prng(world, PURPOSE_LAYOUT + crc32c(0, name.data, name.size));
+    struct layout *l = &plan->layout;
+    l->kind = pick_kind(plan, &p, wanted);
+    if (l->kind == LAYOUT_LOOPBACK) {
+        return;
+    }
+    l->round_trip_us =
+        l->kind == LAYOUT_ZONES ? prng_between(&p, MS_US, ZONES_US_MAX) : pick_round_trip_us(&p);
+    /* The heavy check gives the links a rate of its own. */
+    l->bytes_per_s = plan->has_heavy || needs_one_region(plan) ? 0 : pick_rate(&p);
+    if (prng_chance(&p, REROUTE_PER_MILLE)) {
+        add_reroutes(&plan->faults, l->bytes_per_s);
+    }
+    world->round_trip_us = l->round_trip_us;
+    if (plan->cache.is_on) {
+        plan->env.request_timeout_ms = CACHE_REQUEST_MS;
+    }
+    slow_down(plan, world);
+}
+
+void layout_apply(const struct plan *plan, struct sim_network *n)
+{
+    const struct layout *l = &plan->layout;
+    if (l->kind == LAYOUT_LOOPBACK) {
+        return;
+    }
+    struct prng p = world_prng(n->world, PURPOSE_ROUTES);
+    unsigned far = (unsigned)prng_below(&p, plan->nodes);
+    world_trace(n->world, "layout %s", layout_name(l->kind));
+    for (unsigned a = 0; a < plan->nodes; a++) {
+        for (unsigned b = 0; b < a; b++) {
+            bool is_apart = l->kind == LAYOUT_FAR ? a == far || b == far : a % SITES != b % SITES;
+            if (l->kind == LAYOUT_UNEVEN) {
+                links_draw_routes(n, &p, a, b, l->bytes_per_s);
+            } else if (is_apart) {
+                sim_network_set_link(n, a, b, l->round_trip_us, l->bytes_per_s);
+            }
+            links_trace_routes(n, a, b);
+        }
+    }
+}
