@@ -103,9 +103,8 @@ struct sim_env_options {
     int64_t skew_ppm;               /* drift of the machine's clocks */
     bool is_expiry_off;
     bool awaits_restore;
-    uint32_t piece_keys;         /* If not 0, transactions with more keys are large. */
-    int32_t feigned_distance_ms; /* 1 forces early commits, and INT32_MIN rules them out. */
-    bool has_small_steps;        /* Each start picks how soon the node's commands pause. */
+    uint32_t piece_keys;  /* If not 0, transactions with more keys are large. */
+    bool has_small_steps; /* Each start picks how soon the node's commands pause. */
     bool has_large_values;
     bool has_zookeeper;
     int64_t wall_offset_ms;

@@ -96,7 +96,6 @@ struct node_options sim_env_node_options(struct sim_env *e)
         .levels_unknown = e->is_older ? LEVEL_NEWEST - e->options.older_level : 0,
         .step_work = o->has_small_steps ? pick_step_work(e) : 0,
         .piece_keys = o->piece_keys,
-        .feigned_distance_ms = o->feigned_distance_ms,
         .lock_seen = on_lock_seen,
         .eviction_seen = on_eviction_seen,
         .zk_applied = on_zk_applied,

@@ -761,7 +761,6 @@ void plan_init(struct plan *plan, uint64_t seed, struct prng *p, enum plan_kind 
     }
     pick_network(plan, p);
     pick_env(plan, p);
-    plan->env.feigned_distance_ms = (int32_t[]){1, 0, INT32_MIN}[prng_mix(seed) % 3];
     pick_cluster(plan, p);
     pick_workload(plan, p);
     pick_faults(plan, p);

@@ -109,8 +109,6 @@ struct node_options {
     uint32_t down_ms;    /* Tests let a node count as down after this absence; 0: the default */
     uint32_t piece_keys; /* Tests make transactions large from so few keys on; 0: the default */
     uint32_t step_work;  /* Tests make commands pause after this little work; 0: the default */
-    /* Tests add this to each measured round trip, to force early commits or to rule them out. */
-    int32_t feigned_distance_ms;
     /* Tests are shown what each replica does to named locks. It must not call the node. */
     void (*lock_seen)(struct env *env, uint32_t group, const struct lock_notice *notice);
     /* Likewise, they are shown each object just before it is evicted. */

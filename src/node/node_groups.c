@@ -31,8 +31,7 @@ static void on_applied_early(void *owner, uint32_t group)
 static uint32_t round_trip_ms(const void *network, uint32_t number)
 {
     const struct node *node = network;
-    int32_t ms = (int32_t)(peers_link(node->peers, number)->round_trip_us / MS_US);
-    return (uint32_t)MAX(ms + node->options.feigned_distance_ms, 0);
+    return (uint32_t)(peers_link(node->peers, number)->round_trip_us / MS_US);
 }
 
 static enum shard_space space_of(void *owner, uint32_t group)
