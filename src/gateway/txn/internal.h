@@ -21,6 +21,10 @@
 /* At a distance, that range goes from this fraction of a round trip to so many. */
 #define TXN_PAUSE_TRIP_PART 8u
 #define TXN_PAUSE_TRIPS_MAX 2u
+/* Gateways that want the same keys take turns, and may wait for so many round trips (COORD-12). */
+#define TXN_TURN_TRIPS 32u
+/* From this round trip on, a turn costs too much to be risked or given up lightly. */
+#define TXN_LONG_TURNS_MS 7u
 /* The delay before a failed internal command is resent doubles within this range. */
 #define TXN_AGAIN_MS_MIN 20u
 #define TXN_AGAIN_MS_MAX 1000u
@@ -63,6 +67,8 @@
 #define TXN_SCRATCH_BYTES_KEPT (64u * KIB)
 /* After so many failed attempts, a carrier waits in every group. */
 #define TXN_WAIT_ONCE_ATTEMPTS 2u
+/* With long turns it does so after one, and with up to so many groups from the start. */
+#define TXN_FEW_GROUPS 4u
 /* A larger command or transaction is not combined with others. */
 #define TXN_COMBINABLE_BYTES (64u * KIB)
 
@@ -292,7 +298,7 @@ struct txn {
     struct router_request barrier;
     uint64_t failed_us;         /* when the last attempt has failed */
     struct txn_due renewal_due; /* of its reservations */
-    uint64_t renewed_ms;        /* from its first reservation to renewal_due */
+    uint64_t reserved_us;       /* when its last attempt has got its first reservation */
     struct txn_due pause;
     void (*after_pause)(struct txn *t);
     struct txn_attempt *attempt;  /* Invariant: set while it votes, and before only if large. */
@@ -389,6 +395,21 @@ static inline uint64_t txn_timeout_ms(const struct txn_manager *m)
     return router_request_timeout_ms(m->router);
 }
 
+/* After a conflict, there is time for two turns, unless the timeout was set below its default. */
+static inline uint64_t txn_contended_timeout_ms(const struct txn_manager *m)
+{
+    uint64_t ms = txn_timeout_ms(m);
+    return ms < ROUTER_REQUEST_TIMEOUT_MS_DEFAULT ? ms
+                                                  : env_patience_ms(m->env, ms, 2 * TXN_TURN_TRIPS);
+}
+
+/* Returns how long to wait for a turn at busy keys. */
+static inline uint64_t txn_turn_ms(const struct txn_manager *m, uint64_t floor_ms)
+{
+    uint64_t most_ms = MAX(floor_ms, txn_contended_timeout_ms(m) / 2);
+    return MIN(env_patience_ms(m->env, floor_ms, TXN_TURN_TRIPS), most_ms);
+}
+
 static inline uint32_t txn_group_count(const struct txn_manager *m)
 {
     return m->options.slots->group_count;
@@ -427,12 +448,20 @@ static inline bool txn_combines(const struct txn_manager *m)
     return txn_group_count(m) > 1 && txn_has_level(m, LEVEL_MANY_GROUPS);
 }
 
+static inline bool txn_has_long_turns(const struct txn *t)
+{
+    return t->plan.way == TXN_WAY_GATEWAY && t->m->env->round_trip_ms >= TXN_LONG_TURNS_MS;
+}
+
 /*
  * Returns true if an attempt that waits for keys does so only in its first group. That is enough
  * among carriers, which want nearly the same keys (COMBINE-6). Pops also meet pushes, in any group.
  */
 static inline bool txn_waits_once(const struct txn *t)
 {
+    if (txn_has_long_turns(t) && (t->attempts > 1 || t->plan.group_count <= TXN_FEW_GROUPS)) {
+        return false;
+    }
     return t->is_carrier && !t->plan.has_blocking && t->attempts <= TXN_WAIT_ONCE_ATTEMPTS;
 }
 

@@ -8,8 +8,9 @@
 #include "format/script_message.h"
 #include "gateway/txn/internal.h"
 
-/* A read is slow once it has used this fraction of the request timeout. */
+/* A read is slow once it has used this fraction of the request timeout, and so many round trips. */
 #define SLOW_DIVISOR 16u
+#define SLOW_TRIPS 5u
 
 static void on_read(struct call *c);
 static void answer_valid(struct txn *t);
@@ -346,8 +347,9 @@ static void answer_valid(struct txn *t)
  */
 static void sequence_if_slow(struct txn *t)
 {
-    uint64_t timeout_us = txn_timeout_ms(t->m) * MS_US;
-    uint64_t rest_us = timeout_us - timeout_us / SLOW_DIVISOR + TXN_GRACE_MS * MS_US;
+    uint64_t timeout_ms = txn_timeout_ms(t->m);
+    uint64_t slow_ms = env_patience_ms(t->m->env, timeout_ms / SLOW_DIVISOR, SLOW_TRIPS);
+    uint64_t rest_us = (timeout_ms - MIN(slow_ms, timeout_ms / 2) + TXN_GRACE_MS) * MS_US;
     if (env_now_us(t->m->env) + rest_us >= t->timeout.deadline.due_us && !t->is_carrier &&
         txn_may_sequence(t)) {
         t->failed_validations = TXN_READS_MAX;

@@ -457,8 +457,8 @@ void txn_stop_waiting(struct txn *t)
 
 static void set_deadline(struct txn *t)
 {
-    uint64_t timeout_ms = txn_timeout_ms(t->m) + TXN_GRACE_MS;
-    txn_due_set(t->m, &t->timeout, deadline_passed, timeout_ms);
+    uint64_t timeout_ms = t->conflicts > 0 ? txn_contended_timeout_ms(t->m) : txn_timeout_ms(t->m);
+    txn_due_set(t->m, &t->timeout, deadline_passed, timeout_ms + TXN_GRACE_MS);
 }
 
 void txn_extend_deadline(struct txn *t)
@@ -515,7 +515,7 @@ static uint64_t back_off_ms(struct txn *t)
 {
     struct env *env = t->m->env;
     uint64_t now_us = env_now_us(env);
-    uint64_t took_ms = t->attempts > 0 ? (now_us - t->failed_us) / MS_US : 0;
+    uint64_t took_ms = t->failed_us > 0 ? (now_us - t->failed_us) / MS_US : 0;
     uint32_t trip_ms = (uint32_t)MIN(took_ms, env->round_trip_ms);
     t->failed_us = now_us;
     return txn_delay_ms(t->m,
@@ -604,6 +604,10 @@ void txn_begin(struct txn *t)
     }
     if (t->barrier.staleness_ms != 0) {
         txn_stale_begin(t);
+    }
+    if (t->attempts == 1 && t->conflicts > 0 &&
+        txn_contended_timeout_ms(t->m) > txn_timeout_ms(t->m)) {
+        set_deadline(t);
     }
     switch (t->plan.way) {
     case TXN_WAY_ERROR:

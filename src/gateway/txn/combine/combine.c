@@ -33,6 +33,9 @@
 /* For at least so long after a conflict, combinations on its keys expect another. */
 #define CONTENDED_MS 250u
 #define CONTENDED_MS_MAX 4000u
+#define CONTENDED_TRIPS_MAX 200u
+/* A first reservation that takes more round trips than this has waited for another gateway. */
+#define LINE_TRIPS 3u
 /* While another gateway has its turn, the clients that were just answered can join the next one. */
 #define LINGER_MS 1u
 /* A dissolved pipeline goes by runs for a multiple of the time that it has lost. */
@@ -150,6 +153,13 @@ static void on_hold_end(struct txn_due *due)
         txn_due_set(t->m, due, on_hold_end, env_patience_ms(t->m->env, HOLD_MS, HOLD_TRIPS));
         return;
     }
+    /* One that waits for its turn is not stuck, and more of its kind would only lengthen the line.
+     */
+    uint64_t held_ms = (env_now_us(t->m->env) - MAX(c->run_us, t->reserved_us)) / MS_US;
+    if (t->attempts > 0 && held_ms < txn_turn_ms(t->m, 0)) {
+        txn_due_set(t->m, due, on_hold_end, txn_turn_ms(t->m, 0) - held_ms);
+        return;
+    }
     reached("combine: others stop waiting for a slow combination");
     if (t->attempt != NULL) {
         txn_attempt_mark_late(t->attempt);
@@ -190,7 +200,7 @@ static uint64_t back_off_until_us(const struct txn_manager *m, uint64_t least_ms
 {
     uint64_t now_us = env_now_us(m->env);
     uint64_t rest_us = least_ms * MS_US + REST_FACTOR * (now_us - since_us);
-    uint64_t most_us = txn_timeout_ms(m) * MS_US;
+    uint64_t most_us = txn_contended_timeout_ms(m) * MS_US;
     return now_us + MIN(rest_us, most_us);
 }
 
@@ -278,8 +288,8 @@ static void note_pipelines_conflict(const struct combination *c)
     uint64_t now_us = env_now_us(k->m->env);
     uint64_t least_us = back_off_until_us(k->m, CONTENDED_MS, c->run_us) - now_us;
     bool goes_on = c->run_us < b->contended_until_us + k->contended_us;
-    k->contended_us =
-        MAX(least_us, goes_on ? MIN(2 * k->contended_us, CONTENDED_MS_MAX * MS_US) : 0);
+    uint64_t most_us = env_patience_ms(k->m->env, CONTENDED_MS_MAX, CONTENDED_TRIPS_MAX) * MS_US;
+    k->contended_us = MAX(least_us, goes_on ? MIN(2 * k->contended_us, most_us) : 0);
     b->contended_until_us = now_us + k->contended_us;
 }
 
@@ -297,7 +307,7 @@ static bool has_departed(const struct combination *c)
 static bool is_timed_out(const struct combination *c)
 {
     const struct txn_manager *m = c->combiner->m;
-    return (env_now_us(m->env) - c->since_us) / MS_US >= txn_timeout_ms(m);
+    return (env_now_us(m->env) - c->since_us) / MS_US >= txn_contended_timeout_ms(m);
 }
 
 /*
@@ -349,14 +359,27 @@ static void settle_after_error(const struct combination *c, const struct txn *t)
     }
 }
 
+/*
+ * At a distance, an attempt that does not line up locks keys for whole round trips, and so spoils
+ * the turns of others. There even a single script remembers that its keys are busy (COORD-12).
+ */
+static void note_contention(const struct combination *c, const struct txn *t)
+{
+    struct env *env = t->m->env;
+    bool has_waited = c->expects_conflict && txn_has_long_turns(t) &&
+                      t->reserved_us > c->run_us + env_patience_ms(env, 0, LINE_TRIPS) * MS_US;
+    if (!c->is_of_pipelines && (has_waited || t->attempts > (c->expects_conflict ? 1 : 0))) {
+        uint64_t until_us = back_off_until_us(t->m, CONTENDED_MS, c->run_us);
+        for (size_t i = 0; i < bucket_count(&c->buckets); i++) {
+            bucket_at(&c->buckets, i)->contended_until_us = until_us;
+        }
+    }
+}
+
 static void on_carrier_ends(struct txn_observer *observer, struct txn *t, enum txn_outcome outcome)
 {
     struct combination *c = container_of(observer, struct combination, observer);
-    bool has_failed = !c->is_of_pipelines && t->attempts > (c->expects_conflict ? 1 : 0);
-    uint64_t until_us = back_off_until_us(t->m, CONTENDED_MS, c->run_us);
-    for (size_t i = 0; has_failed && i < bucket_count(&c->buckets); i++) {
-        bucket_at(&c->buckets, i)->contended_until_us = until_us;
-    }
+    note_contention(c, t);
     if (c->is_of_pipelines && !c->expects_conflict && t->conflicts > 0) {
         note_pipelines_conflict(c);
     }
@@ -370,17 +393,25 @@ static void on_carrier_ends(struct txn_observer *observer, struct txn *t, enum t
 
 static void on_lone_ends(struct txn_observer *observer, struct txn *t, enum txn_outcome outcome)
 {
-    (void)t;
+    struct combination *c = container_of(observer, struct combination, observer);
     (void)outcome;
-    end(container_of(observer, struct combination, observer));
+    if (txn_has_long_turns(t)) {
+        note_contention(c, t);
+    }
+    end(c);
 }
 
 /* A single transaction needs no carrier. It only makes later ones gather while it runs. */
-static void run_alone(struct combination *c)
+static void run_alone(struct combination *c, bool is_contended)
 {
     struct txn *t = member_txn_at(member_of(c->members.next), 0);
     ensure(t != NULL);
     c->lone = t;
+    if (is_contended && txn_has_long_turns(t) && t->attempts == 0) {
+        reached("combine: a single transaction lines up at once");
+        c->expects_conflict = true;
+        t->attempts = t->conflicts = TXN_CONFLICTS_MAX;
+    }
     c->observer.ends = on_lone_ends;
     t->observer = &c->observer;
     t->plan.may_combine = false;
@@ -442,7 +473,7 @@ static void set_overdue(struct combination *c)
 {
     struct txn_manager *m = c->combiner->m;
     c->combined = m->counts.combined;
-    txn_due_set(m, &c->overdue, on_overdue, txn_timeout_ms(m) / OVERDUE_DIVISOR);
+    txn_due_set(m, &c->overdue, on_overdue, txn_turn_ms(m, txn_timeout_ms(m) / OVERDUE_DIVISOR));
 }
 
 static void run(struct combination *c)
@@ -469,7 +500,7 @@ static void run(struct combination *c)
     /* The COMMITs that free its keys go first, so that they share an entry with its PREPAREs. */
     txn_commit_all(m);
     if (c->request_count == 1) {
-        run_alone(c);
+        run_alone(c, 2 * contended > bucket_count(&c->buckets));
     } else {
         carry(c,
               c->is_of_pipelines ? c->combiner->buckets[BUCKETS].contended_until_us > now_us
@@ -477,12 +508,25 @@ static void run(struct combination *c)
     }
 }
 
+/* Returns true if others have been served since the combination began to wait, or it had a turn. */
+static bool has_line_moved(const struct combination *c)
+{
+    const struct txn_manager *m = c->combiner->m;
+    const struct txn *t = c->request.txn;
+    if (t != NULL) {
+        return txn_has_long_turns(t) && t->reserved_us > 0 &&
+               env_now_us(m->env) - t->reserved_us < txn_turn_ms(m, 0) * MS_US;
+    }
+    /* Long turns may outlast the wait. One that is stuck still lets go of its keys in time. */
+    return c->combined < m->counts.combined ||
+           txn_turn_ms(m, 0) > txn_timeout_ms(m) / OVERDUE_DIVISOR;
+}
+
 /* The other members must not share the fate of one whose key stays locked (COMBINE-5). */
 static void on_overdue(struct txn_due *due)
 {
     struct combination *c = container_of(due, struct combination, overdue);
-    if (c->request.txn == NULL && c->combined < c->combiner->m->counts.combined &&
-        !is_timed_out(c)) {
+    if (has_line_moved(c) && !is_timed_out(c)) {
         set_overdue(c); /* The line is long but moves, and its members would be slower alone. */
         return;
     }

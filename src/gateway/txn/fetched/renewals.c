@@ -62,8 +62,8 @@ static void await_period(struct txn *t)
     struct txn_manager *m = t->m;
     uint64_t period_ms = env_patience_ms(m->env, PERIOD_MS, PERIOD_TRIPS);
     uint64_t most_ms = env_patience_ms(m->env, 0, RENEWED_TRIPS_MAX);
-    t->renewed_ms += period_ms;
-    if (t->renewed_ms <= MIN(most_ms, txn_timeout_ms(m) / TIMEOUT_DIVISOR)) {
+    uint64_t held_ms = (env_now_us(m->env) - t->reserved_us) / MS_US;
+    if (held_ms + period_ms <= MIN(most_ms, txn_contended_timeout_ms(m) / TIMEOUT_DIVISOR)) {
         txn_due_set(m, &t->renewal_due, on_due, period_ms);
     }
 }
@@ -87,7 +87,7 @@ static void on_due(struct txn_due *due)
 void txn_renewals_begin(struct txn *t)
 {
     if (txn_has_level(t->m, LEVEL_LINKS)) {
-        t->renewed_ms = 0;
+        t->reserved_us = env_now_us(t->m->env);
         await_period(t);
     }
 }
