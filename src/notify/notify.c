@@ -1,6 +1,7 @@
 /* This file has the lifecycle and the timers, and hands the queued changes to the clients. */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/units.h"
 #include "notify/notify_internal.h"
 
 /* A client that was told to wait has this long to come back. */
@@ -156,12 +157,29 @@ static void tick_due(struct env_timer *timer)
 
 /* For znodes, asking subscribes to the commits, and is repeated only in case that has lapsed. */
 #define RESUBSCRIBE_MS 10u
+#define POLLS_PER_TRIP 8u
 
 static void poll_due(struct env_timer *timer)
 {
     struct notify *n = container_of(timer, struct notify, poll_timer);
     n->warm_rounds -= n->warm_rounds > 0 ? 1 : 0;
     (void)feeds_await_commit(n, true);
+}
+
+/* An answer takes at least the round trip to the nearest node, so asking faster only fills links.
+ */
+static uint64_t poll_ms(const struct notify *n)
+{
+    const struct channels *all = n->channel.all;
+    uint64_t floor_ms = n->options.is_for_znodes && n->is_ready ? RESUBSCRIBE_MS : NOTIFY_POLL_MS;
+    uint64_t ms = n->options.env->round_trip_ms / POLLS_PER_TRIP;
+    for (uint32_t node = 1; ms > floor_ms && node <= n->channel.last; node++) {
+        if (channel_is_up(&n->channel, node) && all->measure != NULL) {
+            uint64_t trip_ms = all->measure(all->owner, node)->round_trip_us / MS_US;
+            ms = MIN(ms, trip_ms / POLLS_PER_TRIP);
+        }
+    }
+    return MAX(ms, floor_ms);
 }
 
 static bool must_poll(const struct notify *n)
@@ -190,8 +208,7 @@ static void pass_on(struct notify *n)
     if (!feeds_await_commit(n, false)) {
         n->warm_rounds = 0;
     } else if (must_poll(n)) {
-        bool is_told = n->options.is_for_znodes && n->is_ready;
-        env_timer_start_if_idle(env, &n->poll_timer, is_told ? RESUBSCRIBE_MS : NOTIFY_POLL_MS);
+        env_timer_start_if_idle(env, &n->poll_timer, poll_ms(n));
     }
     if (n->is_wanted && !n->is_ready && n->warm_rounds == 0 && feeds_are_started(n)) {
         n->is_ready = true;

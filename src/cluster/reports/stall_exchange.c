@@ -13,6 +13,16 @@ static uint64_t work_of(const struct cluster *c, uint32_t group, uint32_t number
     return is_receiving ? progress.bytes : 0;
 }
 
+static uint64_t link_ticks(const struct cluster *c, const struct replica_lag *lag)
+{
+    const struct peer_link *link = peers_link(c->peers, replica_node(lag->id));
+    uint64_t ms = STALL_TRIPS * link->round_trip_us / MS_US;
+    if (link->full_ms > 0) {
+        ms += lag->next_bytes * SECOND_MS / MAX(link->bytes_per_s, STALL_LINK_BYTES_PER_S_MIN);
+    }
+    return ms / NODE_MESSAGE_EVERY_MS;
+}
+
 static void watch_group(struct cluster *c, uint32_t group, struct buf *report)
 {
     const struct replica *r = c->groups[group].replica;
@@ -21,6 +31,7 @@ static void watch_group(struct cluster *c, uint32_t group, struct buf *report)
     unsigned count = r != NULL ? replica_lagging_voters(r, lags) : 0;
     for (unsigned i = 0; i < count; i++) {
         samples[i].lag = lags[i];
+        samples[i].link_ticks = link_ticks(c, &lags[i]);
         samples[i].work = work_of(c, group, replica_node(lags[i].id));
     }
     stalls_watch(&c->seats[group].stalls, group, samples, count, report);

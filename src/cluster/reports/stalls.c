@@ -31,7 +31,8 @@ void stalls_watch(struct stall_watches *watches,
     for (unsigned i = 0; i < count; i++) {
         const struct replica_lag *lag = &samples[i].lag;
         now.watches[i] = next_watch(watches, &samples[i]);
-        if (now.watches[i].ticks >= STALL_TICKS + lag->next_bytes / STALL_BYTES_PER_TICK) {
+        if (now.watches[i].ticks >=
+            STALL_TICKS + samples[i].link_ticks + lag->next_bytes / STALL_BYTES_PER_TICK) {
             struct encoder e = encoder_append(report, STALL_RECORD_BYTES);
             encode_u16(&e, (uint16_t)group);
             encode_u16(&e, (uint16_t)replica_node(lag->id));

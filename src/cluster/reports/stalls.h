@@ -13,6 +13,9 @@
 #define STALL_TICKS 4u
 /* A large entry is acknowledged only as a whole, so each of these parts of it adds a tick. */
 #define STALL_BYTES_PER_TICK (8u * MIB)
+/* These round trips come on top, and on a full link the time of the entry, at this rate or more. */
+#define STALL_TRIPS 4u
+#define STALL_LINK_BYTES_PER_S_MIN ((uint64_t)256u * KIB)
 /* A report counts for so many ticks, so one that is lost changes nothing. */
 #define STALL_REPORT_TICKS 3u
 /* A report has a record of group and node for each stalled voter (docs/internals/protocol.md). */
@@ -36,6 +39,7 @@ struct stall_sample {
     struct replica_lag lag;
     /* This rises while the voter works towards the next index: on a snapshot, or a long entry. */
     uint64_t work;
+    uint64_t link_ticks; /* The next entry may take so long to cross the link to the voter. */
 };
 
 /* Takes all voters of the group that lag at this tick, and appends the stalled ones to the report.

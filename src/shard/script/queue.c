@@ -18,7 +18,7 @@
 #define PATIENCE_DIVISOR 8u
 #define PATIENCE_TICK_MS 50u
 /* That timeout is at least so many round trips. */
-#define TIMEOUT_TRIPS 32u
+#define TIMEOUT_TRIPS 25u
 
 static struct script_job *job_of(struct list *link)
 {

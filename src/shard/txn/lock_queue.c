@@ -96,7 +96,7 @@ static void watch_lapses(struct shard *s);
 
 static void on_lapse_tick(struct shard *s)
 {
-    if (reservations_lapse(&s->lock_queue->reserved, env_now_us(s->env))) {
+    if (reservations_lapse(&s->lock_queue->reserved, s->env)) {
         reached("shard: a reservation lapses");
         lock_queue_recheck(s);
     }

@@ -57,8 +57,10 @@ void reservations_renew(struct reservations *r, struct bytes name, uint32_t node
     }
 }
 
-bool reservations_lapse(struct reservations *r, uint64_t now_us)
+bool reservations_lapse(struct reservations *r, struct env *env)
 {
+    uint64_t now_us = env_now_us(env);
+    uint64_t ban_us = env_patience_ms(env, RESERVATION_BAN_MS, RESERVATION_TRIPS) * MS_US;
     const struct omap_node *at = NULL;
     struct omap_item item;
     struct omap lapsed = {0};
@@ -66,10 +68,7 @@ bool reservations_lapse(struct reservations *r, uint64_t now_us)
         uint32_t node = (uint32_t)reservation_of(&item).node;
         if (reservation_of(&item).end_us <= now_us) {
             omap_put(&lapsed, item.key, NULL);
-            put_reservation(&r->bans,
-                            bytes_of(&node, sizeof node),
-                            node,
-                            now_us + (uint64_t)RESERVATION_BAN_MS * 1000);
+            put_reservation(&r->bans, bytes_of(&node, sizeof node), node, now_us + ban_us);
         }
     }
     bool is_any = lapsed.count > 0;

@@ -31,6 +31,6 @@ void reservations_renew(struct reservations *r, struct bytes name, uint32_t node
 /* Frees a name if this node has reserved it. Returns false otherwise. */
 bool reservations_release(struct reservations *r, struct bytes name, uint32_t node);
 /* Frees the names whose time is up. Returns true if there were any. */
-bool reservations_lapse(struct reservations *r, uint64_t now_us);
+bool reservations_lapse(struct reservations *r, struct env *env);
 
 #endif

@@ -42,6 +42,12 @@ TEST(a_voter_that_lags_and_stands_still_is_stalled)
     CHECK_EQ(ticks_until_stalled(s, &sample), STALL_TICKS);
 }
 
+TEST(the_time_on_its_link_is_not_held_against_a_voter)
+{
+    struct stall_sample sample = {.lag = {.id = VOTER, .index = 7}, .link_ticks = 9};
+    CHECK_EQ(ticks_until_stalled(&(struct stall_watches){0}, &sample), STALL_TICKS + 9);
+}
+
 TEST(a_voter_that_always_lags_but_advances_is_not)
 {
     struct stall_watches *s = &(struct stall_watches){0};
