@@ -254,6 +254,7 @@ unit_tests = {
     'sim': [
         'disk',
         'evicted_lists',
+        'far_apart',
         'linearizability',
         'full_links',
         'list_append',

@@ -93,8 +93,8 @@ static void send_to(void *owner,
                     struct bytes head,
                     struct bytes body)
 {
-    (void)class;
     (void)owner;
+    CHECK_EQ(class, PEER_URGENT);
     CHECK(node == 1 && body.size > 0 && head.data[AT_QUESTION] == CATALOG_USERS);
     buf_printf(&w.notices, "%d%u%s ", (int)w.newest, body.data[0], body.data[8] ? "L" : "");
 }

@@ -340,3 +340,30 @@ TEST(among_many_nodes_a_tally_waits_but_comes)
         finish(w, &l);
     }
 }
+
+/* Returns the size of the introduction that follows one skipped message. */
+static size_t bytes_after_gap(uint32_t earlier)
+{
+    struct world *w = world_start(3);
+    struct end *e = &w->members[1].ends[3];
+    struct listener l;
+    subscribe(w, &l, 3);
+    for (uint32_t i = 0; i <= earlier; i++) {
+        e->is_full = i == earlier;
+        (void)publish(w, 1);
+        rest(w);
+    }
+    e->is_full = false;
+    end_turn(&w->members[1]);
+    size_t size = e->sent.size;
+    rest(w);
+    CHECK(!l.is_dropped && l.count == earlier + 1 && size > 0);
+    leave(w, &l);
+    world_stop(w);
+    return size;
+}
+
+TEST(no_message_crosses_a_connection_twice)
+{
+    CHECK_EQ(bytes_after_gap(20), bytes_after_gap(0));
+}

@@ -675,14 +675,47 @@ TEST(outcomes_pass_full_disks)
 
 /* ---- reservations (HOLD-3) ------------------------------------------------------------------- */
 
-static void ask_reserve(struct shard_world *w, struct ask *a, const char *key)
+static void ask_about(struct shard_world *w,
+                      struct ask *a,
+                      enum command_id command,
+                      const char *key)
 {
     struct request_id id = {.node = NODE, .start_number = START_NUMBER, .sequence = ++w->sequence};
     struct buf keys;
     buf_init(&keys, KIB);
     txn_key_append(&keys, &(struct txn_key){.key = bytes_of_text(key)});
-    ask_internal(w, a, COMMAND_ID_TXNRESERVE, buf_bytes(&keys), id, 0);
+    ask_internal(w, a, command, buf_bytes(&keys), id, 0);
     buf_deinit(&keys);
+}
+
+static void ask_reserve(struct shard_world *w, struct ask *a, const char *key)
+{
+    ask_about(w, a, COMMAND_ID_TXNRESERVE, key);
+}
+
+TEST(a_renewal_prolongs_a_reservation_but_makes_none)
+{
+    const uint64_t trip_ms = 100;
+    struct shard_world w;
+    struct ask reserve;
+    struct ask write;
+    world_start(&w);
+    w.env.base.round_trip_ms = (uint32_t)trip_ms;
+    ask_reserve(&w, &reserve, "k");
+    ask(&w, &write, "INCR k");
+    for (unsigned i = 0; i < 2; i++) {
+        fake_env_advance(&w.env, (RESERVATION_TRIPS - 1) * trip_ms);
+        world_settle(&w);
+        check_answer(&reserve, TXN_STATE_COMMITTED, "");
+        check_reply(&write, NULL);
+        ask_about(&w, &reserve, COMMAND_ID_TXNRENEW, i == 0 ? "k" : "other");
+    }
+    fake_env_advance(&w.env, trip_ms);
+    world_settle(&w);
+    check_answer(&reserve, TXN_STATE_COMMITTED, "");
+    check_reply(&write, ":1\r\n");
+    check_prepare(&w, 1, "SET other 1", TXN_STATE_YES, "+OK\r\n");
+    world_stop(&w);
 }
 
 TEST(a_reserved_key_waits_for_its_prepare)

@@ -116,6 +116,23 @@ TEST(a_live_coordinator_has_more_time)
     world_stop(&w);
 }
 
+TEST(distance_gives_more_time_only_to_a_live_coordinator)
+{
+    struct world w;
+    world_start(&w);
+    w.env.base.round_trip_ms = 400;
+    w.heard = 2;
+    prepare_group(&w, 1, 2, 9);
+    prepare_group(&w, 1, 3, 9);
+    fake_env_advance(&w.env, RECOVERY_MS);
+    CHECK_EVENTS(&w, "g1 txncheck 3.3.9/0\ng2 txncheck 3.3.9/0\n");
+    fake_env_advance(&w.env, TXN_RECOVERY_HEARD_TRIPS * 400 - RECOVERY_MS - 1);
+    CHECK_EVENTS(&w, "");
+    fake_env_advance(&w.env, 200);
+    CHECK_EVENTS(&w, "g1 txncheck 2.3.9/0\ng2 txncheck 2.3.9/0\n");
+    world_stop(&w);
+}
+
 /* A stalled recovery does not delay others, since a group may be leaderless for a long time. */
 TEST(recoveries_that_stand_still)
 {
