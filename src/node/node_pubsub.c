@@ -14,6 +14,8 @@ void node_pubsub_create(struct node *node)
         .nonce = env_random(node->env) | 1,
         .level = &node->cluster.level,
         .timeout_ms = router_request_timeout_ms(node->router),
+        .excuses_full_links =
+            router_request_timeout_ms(node->router) >= ROUTER_REQUEST_TIMEOUT_MS_DEFAULT,
         .hash_seed = get_u64_le(node->cluster.identity.node),
         .event_flags = &node->settings.event_flags,
     };

@@ -64,6 +64,9 @@ void distances_update(struct pubsub *p, uint64_t now_us)
         } else {
             l->distance = DISTANCE_NEAR;
         }
+        if (l->distance == DISTANCE_NEAR && all->measure(all->owner, node)->full_ms > 0) {
+            p->full_us = now_us;
+        }
         if (l->distance == DISTANCE_NEAR && l->round_trip_ms > NEAR_MS) {
             uint64_t bytes = WINDOWS * all->measure(all->owner, node)->window_bytes;
             p->window_bytes = MAX(p->window_bytes, MIN(bytes, PUBSUB_WINDOW_BYTES_MAX));

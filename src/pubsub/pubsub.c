@@ -8,6 +8,8 @@
 #define OUTBOX_BYTES_MAX (256u * KIB)
 /* A majority gets at least so many round trips, in which a lost link can also come back. */
 #define TIMEOUT_TRIPS 16u
+/* On full links it gets up to this long, as other commands do. */
+#define CONGESTED_MS_MAX 120000u
 
 /*
  * Two sides of a partition may count different nodes, but only one has most of the voters. Older
@@ -144,6 +146,16 @@ static void mark_late(struct pubsub *p, uint64_t position, uint64_t waited_ms)
     }
 }
 
+static bool has_time(struct pubsub *p, uint64_t waited_ms)
+{
+    uint64_t timeout_ms = env_patience_ms(p->options.env, p->options.timeout_ms, TIMEOUT_TRIPS);
+    uint64_t now_us = env_now_us(p->options.env);
+    distances_update(p, now_us);
+    bool is_excused = p->options.excuses_full_links && now_us - p->full_us < timeout_ms * MS_US;
+    return waited_ms < timeout_ms ||
+           (is_excused && waited_ms < CONGESTED_MS_MAX && pubsub_has_majority(p));
+}
+
 static void finish_waiters(struct pubsub *p)
 {
     struct pubsub_waiter *w = NULL;
@@ -153,9 +165,7 @@ static void finish_waiters(struct pubsub *p)
             mark_late(p, w->position, waited_ms);
         }
         bool is_in_time = is_settled(p, w);
-        if (!is_in_time &&
-            (waited_ms < env_patience_ms(p->options.env, p->options.timeout_ms, TIMEOUT_TRIPS) ||
-             waited_ms < PUBSUB_LATE_MS)) {
+        if (!is_in_time && (waited_ms < PUBSUB_LATE_MS || has_time(p, waited_ms))) {
             return;
         }
         list_remove(&w->link);

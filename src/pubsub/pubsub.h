@@ -54,6 +54,7 @@ struct pubsub_options {
     uint64_t nonce;        /* random and not 0; tells this process from one with its start number */
     const uint32_t *level; /* the cluster's, read anew each time */
     uint32_t timeout_ms;   /* for the acknowledgements of a majority */
+    bool excuses_full_links; /* That time does not run while the links to a majority are full. */
     uint64_t hash_seed;
     uint64_t *event_flags; /* `notify-keyspace-events`, which other nodes may set; may be NULL */
 };

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "harness.h"
+#include "protocol/resp_writer.h"
 #include "sim/measure/testbed.h"
 
 #define NODES 3u
@@ -389,6 +390,21 @@ TEST(messages_for_a_far_node_do_not_hold_up_its_clients)
                          10 * SIM_MBIT);
     ask(a, "EVAL redis.call('PUBLISH','news',string.rep('x',4e6)) 0");
     CHECK_TRIPS(ask(far, "EVAL return(redis.call('GET','a')) 1 a"), 6);
+    end();
+}
+
+TEST(full_links_slow_publishers_down_without_errors)
+{
+    begin(&(struct layout){70, false}, 1);
+    sim_network_set_links(&bed->network, trip_us, 4 * SIM_MBIT);
+    struct actor *a = connect_to(testbed_leader(bed, 1));
+    static uint8_t text[4 * MIB];
+    resp_write_array(&a->client.output, 3);
+    resp_write_bulk(&a->client.output, bytes_of_text("PUBLISH"));
+    resp_write_bulk(&a->client.output, bytes_of_text("news"));
+    resp_write_bulk(&a->client.output, bytes_of(text, sizeof text));
+    a->client.awaited++;
+    CHECK(ask(a, "PUBLISH news small") < 11 * SECOND_US);
     end();
 }
 
