@@ -35,6 +35,11 @@ each one's constant in [`src/base/limits.h`](../../src/base/limits.h), where it 
 
 # These follow the table of their topic.
 REMARKS = {
+    "Nodes and clusters": """
+Round trips between nodes of up to 400 ms need no option, because
+[timers follow them](../internals/time.md#timers-and-distance). The times in these tables do not. With users or a
+password, a read must take under 0.9 s, or commands pause while a node confirms the users.
+""",
     "Transactions": """
 A command on a whole database counts its arguments once for each group. Until an upgrade from version 0.1.0 is complete,
 a transaction that would start over as a large one fails instead. [How transactions work](../internals/transactions.md)
