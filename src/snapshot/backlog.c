@@ -302,6 +302,8 @@ static void check_arrival(struct snapshot_backlog *b, uint64_t now_us)
         b->checks = 0;
     } else if (now_us >= b->resend_us + b->delay_us_max) {
         replica_send_committed(o->replica, o->receiver, b->sent, b->sent_term, NULL, 0);
+        /* A slow disk must acknowledge in small steps, or the throttle takes it for stalled. */
+        b->window = MIN(b->window, b->sent - b->match) / 2 + 1;
         b->checks++;
         await_answer(b, now_us);
     }

@@ -163,7 +163,11 @@ TEST(appends_that_are_only_slow_are_not_repeated)
     CHECK_EQ(r->entries_sent, r->appended - w.install_index);
     leader->peers.link.window_bytes = BACKLOG_BYTES / 2;
     step(0, 1);
-    CHECK((r->appended - r->match) * WEIGHT >= BACKLOG_BYTES);
+    CHECK((r->appended - r->match) * WEIGHT < BACKLOG_BYTES / 2); /* The silence has narrowed it. */
+    for (unsigned i = 0; (r->appended - r->match) * WEIGHT < BACKLOG_BYTES; i++) {
+        CHECK(i < BACKLOG_BYTES / WEIGHT);
+        step(0, 1);
+    }
     catch_up(8);
 }
 
