@@ -21,6 +21,7 @@
 #define OPERATIONS_PATIENCE_US (60 * SECOND_US)
 #define SPACE_PATIENCE_US (3 * SECOND_US)   /* until writes are accepted again */
 #define FREE_PATIENCE_US (60 * SECOND_US)   /* until disks are filled and freed again */
+#define FREE_DISTANT_US (200 * SECOND_US)   /* paced, 2 round trips for each of 1,000 commands */
 #define REPAIR_PATIENCE_US (40 * SECOND_US) /* until a rebuilt node has all its groups */
 #define SCENARIO_PATIENCE_US (900 * SECOND_US)
 #define HEARTBEATS 5u /* heartbeats per election timeout */
@@ -562,7 +563,8 @@ static void fill_and_free(struct run *r)
         unsigned node = (unsigned)prng_below(&r->prng, r->plan.nodes);
         unsigned some = 1 + (unsigned)prng_below(&r->prng, r->plan.nodes);
         disk_filler_start(&r->disk_filler, node, round < 2 ? r->plan.nodes : some, round == 1);
-        expect(r, is_freed, FREE_PATIENCE_US, "disks that are full are not freed");
+        uint64_t us = r->world.round_trip_us > 0 ? FREE_DISTANT_US : FREE_PATIENCE_US;
+        expect(r, is_freed, us, "disks that are full are not freed");
     }
     compare(r, false);
 }
