@@ -31,6 +31,9 @@
 #define CARRIED_TRIPS 5u
 /* A group may have this much under way whatever other groups have queued. */
 #define SMALL_BYTES (16u * KIB)
+/* Proposals wait for a voter behind a full link while its lag is within these bounds. */
+#define STRAGGLER_MS_MIN 300u
+#define STRAGGLER_MS_MAX 5000u
 /* So many entries may be unapplied, and more for each millisecond that a commit takes anyway. */
 #define PENDING_ENTRIES_PER_MS 16u
 #define PENDING_ENTRIES_MAX 4096u
@@ -140,6 +143,32 @@ static bool takes_next_entry(struct replica *r, uint64_t id)
     return MAX(f->sent, f->acknowledged) == r->entry_last && room_of(r, f, link, 1) > 0;
 }
 
+/*
+ * Forwarded writes load equal links unevenly, so a majority could leave one voter ever further
+ * behind. A much slower link, a slow disk or a long absence is no reason to wait (FLOW-5).
+ */
+static bool awaits_straggler(struct replica *r, const struct engine_config *config)
+{
+    uint64_t best_rate = 0;
+    uint64_t straggler_rate = 0;
+    for (unsigned i = 0; i < config->count; i++) {
+        uint64_t id = config->members[i].id;
+        if (!config->members[i].is_voter || id == r->options.id) {
+            continue;
+        }
+        const struct peer_link *link = peers_link(r->peers, replica_node(id));
+        uint64_t lag_ms = link->full_ms > 0 ? replica_lag_ms(r, id) : 0;
+        best_rate = MAX(best_rate, link->bytes_per_s);
+        if (lag_ms > STRAGGLER_MS_MIN + link->round_trip_us / MS_US && lag_ms < STRAGGLER_MS_MAX &&
+            peers_heard_us(r->peers, replica_node(id)) + STRAGGLER_MS_MIN * MS_US >
+                env_now_us(r->env) &&
+            !takes_next_entry(r, id)) {
+            straggler_rate = MAX(straggler_rate, link->bytes_per_s);
+        }
+    }
+    return straggler_rate > best_rate / 4 * 3;
+}
+
 bool replica_links_have_room(struct replica *r, uint64_t bytes)
 {
     uint64_t count_max =
@@ -158,7 +187,7 @@ bool replica_links_have_room(struct replica *r, uint64_t bytes)
         uint64_t id = config.members[i].id;
         needed -= config.members[i].is_voter && (id == r->options.id || takes_next_entry(r, id));
     }
-    return needed == 0;
+    return needed == 0 && !awaits_straggler(r, &config);
 }
 
 /* ---- entries --------------------------------------------------------------------------------- */

@@ -315,3 +315,39 @@ TEST(overload_of_many_groups_is_back_pressure)
     CHECK(failover_ms <= 2000);
     testbed_destroy(t);
 }
+
+static bool are_replicas_level(struct testbed *t)
+{
+    for (uint32_t g = 1; g <= t->options.groups; g++) {
+        uint64_t applied = group_at(t, 0, g).applied_index;
+        if (group_at(t, 1, g).applied_index != applied ||
+            group_at(t, 2, g).applied_index != applied) {
+            return false;
+        }
+    }
+    return true;
+}
+
+LONG_TEST(lasting_overload_leaves_no_voter_far_behind)
+{
+    struct testbed *t = cluster_of(16, 1);
+    struct writer all[16];
+    sim_network_set_links(&t->network, REGION_US, SLOW_RATE / 2);
+    testbed_run_for(t, 5 * MEASURED_US);
+    for (unsigned i = 0; i < COUNT_OF(all); i++) {
+        all[i] = (struct writer){.size = FLOOD_BYTES};
+        connect_writer(t, &all[i], i % 3, 1 + i);
+    }
+    for (struct writer *w = all; w < all + COUNT_OF(all); w++) {
+        w->client.replied = write_next;
+        write_next(&w->client);
+        testbed_flush(&w->client);
+    }
+    testbed_run_for(t, 40 * SECOND_US);
+    for (struct writer *w = all; w < all + COUNT_OF(all); w++) {
+        testbed_hang_up(&w->client);
+    }
+    testbed_run_for(t, 5 * SECOND_US);
+    CHECK(are_replicas_level(t));
+    testbed_destroy(t);
+}
