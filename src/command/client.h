@@ -42,8 +42,7 @@ enum client_wish {
 
 /* This is what the messages of one command or transaction have cost. */
 struct published {
-    struct buf *deferred; /* If this is set, messages are appended to it instead of being sent. */
-    uint64_t bytes;       /* 0 only if there was no message */
+    uint64_t bytes; /* 0 only if there was no message */
     uint64_t steps;
 };
 

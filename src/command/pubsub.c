@@ -354,17 +354,6 @@ bool command_check_message(struct command_call *call,
     return true;
 }
 
-void command_publish(const struct published *published,
-                     struct pubsub *pubsub,
-                     const struct pubsub_record *message)
-{
-    if (published->deferred != NULL) {
-        pubsub_record_append(published->deferred, message);
-    } else {
-        pubsub_publish(pubsub, message->topic, message->text);
-    }
-}
-
 static enum command_result publish_run(struct command_call *call)
 {
     struct pubsub_record message;
@@ -372,7 +361,7 @@ static enum command_result publish_run(struct command_call *call)
     if (!command_check_message(call, call->server->pubsub, &message, &published->steps)) {
         return COMMAND_ERROR;
     }
-    command_publish(published, call->server->pubsub, &message);
+    pubsub_publish(call->server->pubsub, message.topic, message.text);
     published->bytes += 1 + message.topic.name.size + message.text.size;
     return COMMAND_DONE;
 }

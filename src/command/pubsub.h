@@ -19,11 +19,6 @@ MUST_CHECK bool command_check_message(struct command_call *call,
                                       struct pubsub_record *out_message,
                                       uint64_t *steps);
 
-/* Sends a checked message, or keeps it if the connection defers its messages. */
-void command_publish(const struct published *published,
-                     struct pubsub *pubsub,
-                     const struct pubsub_record *message);
-
 /*
  * A script's messages must be sent once, and only if it commits. So they travel to its gateway with
  * its reply, in a push of two values, which no script can return itself (PUBSUB-6). This turns the

@@ -33,9 +33,6 @@ static void messages_check(const struct session *session)
 {
     const struct session_pubsub *p = &session->pubsub;
     ensure(p->unsettled <= session->request_count && (p->unsettled > 0 || p->unsettled_cost == 0));
-    ensure((p->frontier != NULL) == (p->deferred_cost > 0));
-    ensure(p->frontier == NULL ||
-           (!p->frontier->is_done && p->frontier->messages_state == MESSAGES_NONE));
     ensure(session->request_count > 0 || (p->confirmation == NULL && p->held_bytes == 0));
 }
 

@@ -116,9 +116,6 @@ static bool run_local(struct session_request *r, const struct txn_command *c)
     struct session *session = r->session;
     r->started_us = env_now_us(session->server->env);
     bool was_monitor = session->client.is_monitor;
-    if ((c->command->flags & COMMAND_PUBLISHES) != 0) {
-        session_defer_if_early(r);
-    }
     session_run_handler(session, c, &r->reply);
     enum session_multi_next next = session_multi_advance(r, c);
     if (next == SESSION_MULTI_WAITS) {
@@ -439,10 +436,7 @@ static bool needs_place(const struct session *session, const struct command *com
     if (catalog_changes_libraries(command)) {
         return true; /* An earlier FCALL finds its function only when it runs. */
     }
-    if (is_of_pubsub(session, command)) {
-        return (command->flags & COMMAND_PUBLISHES) == 0 || !session_may_defer(session);
-    }
-    return session_is_blocking_pop(command) ||
+    return is_of_pubsub(session, command) || session_is_blocking_pop(command) ||
            ((command->flags & COMMAND_NO_AUTH) != 0 &&
             !bytes_equal_text(buf_bytes(&session->client.user->rights), RIGHTS_ALL));
 }

@@ -21,7 +21,6 @@ struct session_exec {
     size_t keyed;
     uint64_t *versions; /* current versions of the watched keys */
     uint64_t memory;
-    bool is_awaited; /* The connection starts nothing until this has ended. */
 };
 
 struct session_watch {
@@ -314,9 +313,8 @@ static void finish(struct session_exec *e, enum txn_outcome outcome)
         return;
     }
     stat_stage_add(&s->stats->stage_reply, env_now_us(s->env) - r->started_us);
-    session_defer_if_early(r);
     write_outcome(e, outcome);
-    if (e->is_awaited) {
+    if (e->keyed < e->count) {
         session_wait_end(session, AWAIT_EXEC);
     }
     if (session->is_gone || s->is_stopping) {
@@ -468,8 +466,7 @@ enum session_multi_next session_exec_start(struct session_request *r)
         return SESSION_MULTI_ANSWERED;
     }
     /* LOCAL commands may change the connection, so commands after EXEC must wait for them. */
-    e->is_awaited = e->keyed < e->count && (e->queue.has_local || !session_may_defer(session));
-    if (e->is_awaited) {
+    if (e->keyed < e->count) {
         session_wait_begin(session, AWAIT_EXEC, NULL);
     }
     if (e->keyed > 0) {

@@ -89,22 +89,6 @@ enum admission session_redirect(struct session *session,
 /* Routes a read of a whole database to this master's groups. Returns false for other commands. */
 bool session_route_own(struct session_request *r, const struct txn_command *c);
 
-/* deferred.c */
-enum messages_state {
-    MESSAGES_NONE,
-    MESSAGES_DEFERRED, /* The request waits only for earlier ones. */
-    MESSAGES_SENT,     /* It waits only for the acknowledgements of other nodes. */
-};
-/* Returns whether a PUBLISH need hold up no later command. */
-bool session_may_defer(const struct session *session);
-/* Call this before handlers publish: for a PUBLISH, or for a finished transaction. */
-void session_defer_if_early(struct session_request *r);
-/* Takes over a request with r->messages, whose reply is complete. */
-void session_defer(struct session_request *r);
-/* Call this when the frontier has taken effect. If it is done, it may be released. */
-void session_pass_frontier(struct session_request *r);
-void session_void_deferred(struct session_request *dropped);
-
 /* audit.c */
 void session_audit(const struct session *session, const struct txn_command *c);
 
@@ -180,7 +164,6 @@ bool session_prepare_has_effect(const struct session *session);
 /* pubsub.c */
 /* Returns true if the newest request has to wait for earlier ones, and must be run again. */
 bool session_pubsub_awaits_place(struct session *session);
-bool session_may_publish_more(const struct session *session);
 /* Returns true if the next command has to wait for the backlog, and must be run again. */
 bool session_pubsub_awaits_work_queue(struct session *session);
 /* Lets the connections go on whose part of the backlog is done. */

@@ -7,7 +7,6 @@ session_lib = static_library(
         'check.c',
         'clients.c',
         'cluster_mode.c',
-        'deferred.c',
         'dispatch.c',
         'exec.c',
         'foreign.c',

@@ -71,8 +71,6 @@ enum status multi_queue_add(struct multi_queue *q, const struct txn_command *c)
     q->count++;
     q->arg_count += c->arg_count;
     q->keyed += c->command->policy != COMMAND_LOCAL ? 1 : 0;
-    q->has_local = q->has_local || (c->command->policy == COMMAND_LOCAL &&
-                                    (c->command->flags & COMMAND_PUBLISHES) == 0);
     q->has_writes = q->has_writes || (c->command->flags & (COMMAND_WRITE | COMMAND_PUBLISHES)) != 0;
     return STATUS_OK;
 }

@@ -12,7 +12,6 @@ struct multi_queue {
     size_t arg_count; /* total over all commands */
     size_t keyed;     /* commands that are not LOCAL */
     bool has_writes;
-    bool has_local; /* Some LOCAL command does more than publish. */
     /* private */
     struct buf bytes;
 };

@@ -11,7 +11,7 @@
 
 /*
  * The cost of a message is its bytes plus its steps. A connection publishes no more once this much
- * is not acknowledged, so that it does not outrun the other nodes. Long links may take more.
+ * is not acknowledged, so that it does not outrun the other nodes.
  */
 #define COST_MAX (1u * MIB)
 /* A change of subscriptions takes this many steps for each byte of its confirmation. */
@@ -24,17 +24,11 @@ static struct session *session_of_subscriber(struct subscriber *subscriber)
 
 /* ---- order ----------------------------------------------------------------------------------- */
 
-bool session_may_publish_more(const struct session *session)
-{
-    uint64_t cost = session->pubsub.unsettled_cost + session->pubsub.deferred_cost;
-    return cost <= COST_MAX || cost <= pubsub_window_bytes(session->server->facts.pubsub);
-}
-
 /* What has been given to src/pubsub keeps its order there, so it need not be waited for. */
 bool session_is_in_place(const struct session *session, uint64_t own_requests)
 {
     return session->request_count == session->pubsub.unsettled + own_requests &&
-           session_may_publish_more(session);
+           session->pubsub.unsettled_cost <= COST_MAX;
 }
 
 bool session_pubsub_awaits_place(struct session *session)
@@ -84,7 +78,7 @@ struct bytes session_pubsub_unwrap(struct session *session, struct bytes reply)
     session->client.published.bytes += records.size;
     while (pubsub_record_take(&records, &r) && r.type == PUBSUB_MESSAGE) {
         session->client.published.steps += pubsub_steps_for(pubsub_audience(pubsub, r.topic));
-        command_publish(&session->client.published, pubsub, &r);
+        pubsub_publish(pubsub, r.topic, r.text);
     }
     return reply;
 }
@@ -131,10 +125,6 @@ void session_pubsub_note(struct session_request *r)
 void session_pubsub_finish(struct session_request *r)
 {
     struct session *session = r->session;
-    if (r->messages.size > 0) {
-        session_defer(r);
-        return;
-    }
     r->waiter.needs_majority = r->published_cost > 0;
     r->waiter.done = on_settled;
     if ((r->published_cost > 0 || session->pubsub.confirmation == r) &&
@@ -142,10 +132,6 @@ void session_pubsub_finish(struct session_request *r)
         session->pubsub.unsettled++;
         session->pubsub.unsettled_cost += r->published_cost;
         session_mark_dirty(session);
-        r->messages_state = MESSAGES_SENT;
-        if (session->pubsub.frontier == r) {
-            session_pass_frontier(r);
-        }
     } else {
         session_finish(r, env_now_us(session->server->env));
     }

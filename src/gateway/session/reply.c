@@ -26,8 +26,6 @@ struct session_request *session_request_create(struct session *session)
     r->session = session;
     r->command = NULL;
     r->kept_args = NULL;
-    r->messages_state = MESSAGES_NONE;
-    r->follows_dropped = false;
     r->is_done = false;
     r->is_silent = false;
     r->starts_monitor = false;
@@ -54,7 +52,6 @@ void session_request_destroy(struct session_request *r)
     drop_transaction(r);
     buf_deinit(&r->reply);
     buf_deinit(&r->note);
-    buf_deinit(&r->messages);
     mem_free(r);
 }
 
@@ -170,9 +167,6 @@ void session_finish(struct session_request *r, uint64_t now_us)
         buf_clear(&r->reply, 0);
     }
     session->reply_bytes += r->reply.size;
-    if (session->pubsub.frontier == r) {
-        session_pass_frontier(r);
-    }
     move_replies(session);
     session->front->answered(session);
     session_mark_dirty(session);
@@ -182,7 +176,6 @@ void session_forget(struct session_request *r)
 {
     struct session *session = r->session;
     ensure(session->is_gone);
-    session_void_deferred(r);
     session_request_release(r);
     move_replies(session); /* finished requests may have been waiting for this one */
     session->front->answered(session);

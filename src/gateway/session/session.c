@@ -48,9 +48,9 @@ void session_deinit(struct session *session)
 void session_count_memory(struct session *session, uint64_t front_bytes)
 {
     uint64_t now = front_bytes + session->reply_bytes + session->note_bytes +
-                   session->pubsub.held_bytes + session->pubsub.deferred_cost +
-                   session->request_count * REQUEST_BYTES + session_multi_memory(&session->multi) +
-                   session->wait.memory + tracker_held_bytes(session->client.tracker);
+                   session->pubsub.held_bytes + session->request_count * REQUEST_BYTES +
+                   session_multi_memory(&session->multi) + session->wait.memory +
+                   tracker_held_bytes(session->client.tracker);
     session->server->memory += now - session->memory;
     session->memory = now;
 }

@@ -25,16 +25,13 @@ struct session_request {
     struct session_exec *exec;     /* the request's transaction, or NULL */
     struct session_watch *watch;   /* the request's WATCH, or NULL */
     struct pubsub_waiter waiter;
-    struct buf messages;  /* the records of its deferred messages */
     uint64_t input_bytes; /* what the command took in the input */
     uint64_t published_cost;
     uint64_t held_bytes;   /* of messages that wait behind the unfinished reply */
     uint64_t tracked_read; /* its number at the client's tracker, or 0 */
     uint64_t restored_id;  /* the use_id of the key, if the command is RESTORE */
     uint64_t started_us;
-    uint8_t scan_tag;       /* of a SCAN in Cluster mode (data/topology.h) */
-    uint8_t messages_state; /* enum messages_state */
-    bool follows_dropped;   /* An earlier command was dropped with the client. */
+    uint8_t scan_tag; /* of a SCAN in Cluster mode (data/topology.h) */
     bool is_done;
     bool marks_keys;     /* the keys that it reads are tracked */
     bool marks_late;     /* the keys that its scripts read are tracked once they are known */
@@ -56,8 +53,6 @@ struct session_pubsub {
     struct session_request *confirmation; /* the last request that has changed subscriptions */
     uint64_t held_bytes;                  /* the sum over all requests */
     uint64_t unsettled_cost;
-    uint64_t deferred_cost;
-    struct session_request *frontier; /* See deferred.c. It is NULL just if that cost is 0. */
     uint64_t ticket;    /* The next command waits, or has waited, for this much backlog; 0: none. */
     uint32_t unsettled; /* requests that wait only for the acknowledgements of other nodes */
     bool is_overrun;    /* The client has left too many messages unread. */

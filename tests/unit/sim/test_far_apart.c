@@ -336,48 +336,6 @@ TEST(a_subscription_counts_at_once_on_equally_far_nodes)
     end();
 }
 
-TEST(messages_keep_their_order_and_hold_up_no_shared_connection)
-{
-    static const char *const ways[][2] = {
-        {"SET a 1;PUBLISH news ", ""},
-        {"GET b;PUBLISH news ", ";PING"},
-        {"MULTI;SET a 2;PUBLISH news ", ";EXEC"},
-        {"EVAL redis.call('PUBLISH','news',ARGV[1]) 1 a ", ""},
-        {"PUBLISH news ", ""},
-    };
-    for (uint32_t groups = 1; groups <= 4; groups += 3) {
-        begin(&(struct layout){70, false}, groups);
-        struct actor *subscriber = listen_at(0, "SUBSCRIBE news");
-        struct actor *a = connect_to(0);
-        for (unsigned i = 0; i < 200; i++) {
-            const char *const *way = ways[i % COUNT_OF(ways)];
-            testbed_addf(&a->client, "%s%u%s", way[0], i, way[1]);
-            testbed_flush(&a->client);
-            testbed_run_for(bed, trip_us / 8);
-            CHECK(i >= 6 || subscriber->count == 0); /* The first write is still under way. */
-        }
-        CHECK_TRIPS(ask(a, ""), 10);
-        CHECK_EQ(subscriber->count, 200);
-        end();
-    }
-}
-
-TEST(a_message_shares_the_fate_of_the_write_before_it)
-{
-    begin(&(struct layout){70, false}, 4);
-    struct actor *subscriber = listen_at(1, "SUBSCRIBE news");
-    struct actor *a = connect_to(0);
-    send(a, "SET a 1;PUBLISH news 0");
-    testbed_run_for(bed, trip_us / 4);
-    send(a, with_keys(INCREMENTS " 2", 1, 2, ""));
-    send(a, "PUBLISH news 1");
-    testbed_run_for(bed, trip_us / 4);
-    sim_conn_reset(a->client.conn);
-    run_trips(8);
-    CHECK_EQ(subscriber->count, 1);
-    end();
-}
-
 TEST(messages_for_a_far_node_do_not_hold_up_its_clients)
 {
     begin(&(struct layout){70, true}, 1);
