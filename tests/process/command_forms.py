@@ -68,7 +68,7 @@ FORMS = {
     "dougong|znodes": "N x",
     "dougong|drain": "99",
     "dougong|remove": "99",
-    "dougong|prefer": "ZONE nowhere",
+    "dougong|prefer": "NONE",
     "dougong|split": "99",
     "eval": "return 2 K K",
     "eval_ro": "return 2 K K",

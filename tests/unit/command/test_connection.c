@@ -339,8 +339,8 @@ TEST(help_of_client)
     talk_start(&t);
     const char *text = ask(&t, "CLIENT HELP");
     CHECK(strncmp(text,
-                  "*60\r\n+CLIENT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:\r\n",
-                  strlen("*60\r\n+CLIENT <subcommand>")) == 0);
+                  "*62\r\n+CLIENT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:\r\n",
+                  strlen("*62\r\n+CLIENT <subcommand>")) == 0);
     CHECK(strstr(text, "+         [OPTIN] [OPTOUT] [NOLOOP]\r\n") != NULL);
     CHECK(strstr(text, "+HELP\r\n+    Print this help.\r\n") == NULL);
     CHECK(strstr(text, "+HELP\r\n+    Prints this help.\r\n") != NULL);
