@@ -145,7 +145,10 @@ static bool put_class(struct peer_conn *c,
 /* The classes take turns, and a write that is cut short leaves the turn to the next (PEER-10). */
 static void put_messages(struct peer_conn *c, struct peer_queue *q, struct buf *out)
 {
-    size_t share = c->is_measured ? peer_flow_quantum(&c->flow) : PEER_PAYLOAD_BYTES_MAX;
+    /* Each split of a message costs its receiver a copy, so a near link with room gets few. */
+    bool is_tight = c->flow.link.round_trip_us >= PEER_QUANTUM_US || c->flow.link.full_ms > 0;
+    size_t share =
+        c->is_measured && is_tight ? peer_flow_quantum(&c->flow) : PEER_PAYLOAD_BYTES_MAX;
     bool has_room = put_class(c, q, PEER_URGENT, PEER_WRITE_BYTES_MAX, out);
     while (has_room && q->memory > 0 && peer_conn_has_room(c)) {
         enum peer_class class = sharing_classes[c->next_share++ % COUNT_OF(sharing_classes)];
