@@ -224,6 +224,7 @@ def test_rates_and_quantiles_leave_out_restarted_nodes() -> None:
         const node = (node, uptime_ms, reads, read_latency) => ({
             node, uptime_ms, reads, read_latency,
             answered: true, commands: reads, writes: 0, errors: 0, cpu_us: 0,
+            zookeeper_reads: 0, zookeeper_writes: 0,
         });
         record([1, 2, 3].map((number) => node(number, 1000, 50, [0, 50, 0, 0])), Date.now());
         record([

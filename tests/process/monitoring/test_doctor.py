@@ -346,7 +346,7 @@ def test_machines_with_wildcard_addresses_and_one_that_is_cut_off() -> None:
         # Only a cluster that has its users and its client addresses behaves as below.
         await '^OK' redis-cli -h 10.0.0.3 -p 7379 acl setuser app
         await '^2 .*127.0.0.1:7380' dougong nodes --connect 10.0.0.1:7379
-        await '^3 .*0.0.0.0:7379' dougong nodes --connect 10.0.0.1:7379
+        await '^3 .*10.0.0.3:7379' dougong nodes --connect 10.0.0.1:7379
         await '"findings": *..,' dougong doctor --json --connect 10.0.0.1:7379
         await '"findings": *..,' ip netns exec m1 dougong doctor --json
         ip -n m3 route add blackhole 10.0.0.1
