@@ -303,13 +303,26 @@ bool router_aim_at_nearest(struct router *r, struct router_batch *b)
     return true;
 }
 
+/* Riders have no answers of their own that could raise the floor. */
+static bool is_any_strict(const struct router_request *first)
+{
+    const struct router_request *rider = NULL;
+    for (uint32_t i = 0; i < first->pipeline->riders; i++) {
+        rider = router_next_queued(first->pipeline, rider);
+        if (rider != NULL && rider->staleness_ms == 0) {
+            return true;
+        }
+    }
+    return first->staleness_ms == 0;
+}
+
 /* A replica that answers has all that came before in its group, but knows nothing of the others. */
 void router_note_source(const struct router_subrequest *t)
 {
     struct router *r = t->router;
     uint32_t source = t->batch->is_answered_early ? r->options.node : t->batch->target;
     bool is_nearest = source == t->route->stale.nearest;
-    if (t->request->staleness_ms == 0 && (!is_nearest || r->options.slots->group_count > 1)) {
+    if (is_any_strict(t->request) && (!is_nearest || r->options.slots->group_count > 1)) {
         router_raise_floor(r->env, t->request->pipeline);
     } else if (!is_nearest) {
         t->request->pipeline->staleness.floor_us = env_now_us(r->env);
