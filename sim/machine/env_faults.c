@@ -11,6 +11,7 @@
 #define FILL_STEP_US (150 * MS_US)
 #define FILL_STEPS 8u                   /* steps in which the reserve is taken */
 #define RESUME_US (2 * SECOND_US)       /* time for a node to notice that it has space again */
+#define JOIN_POLL_US (100 * MS_US)      /* between looks at whether a guest has joined */
 #define OPERATOR_US_MAX (2 * SECOND_US) /* the operator's reaction time */
 #define REBUILD_CRASH_PER_MILLE 300
 #define REBUILD_OPERATIONS_MAX 12u
@@ -87,10 +88,23 @@ static void fire_must_resume(void *owner, void *item, uint64_t tag)
     (void)item;
     uint64_t since_us = e->world->now_us - RESUME_US;
     bool was_slow = e->paused_until_us > since_us || e->slow_jobs_until_us > since_us;
-    bool is_watching = e->is_up && e->number > 0; /* A guest looks again only when it has joined. */
-    if (tag == e->boot && is_watching && !was_slow && e->filled_at_us < since_us &&
+    if (tag == e->boot && e->is_up && !was_slow && e->filled_at_us < since_us &&
         !e->env.is_halted && node_is_out_of_space(e->node)) {
         world_fail(e->world, "%s has space again, and does not see it", e->name);
+    }
+}
+
+/* A guest looks at its disk again only when it has joined, so its time counts from then. */
+static void expect_resume(void *owner, void *item, uint64_t tag)
+{
+    struct sim_env *e = owner;
+    if (tag != e->boot || !e->is_up || e->disk.others_bytes > 0) {
+        return;
+    }
+    if (e->number == 0) {
+        world_schedule(e->world, JOIN_POLL_US, expect_resume, e, item, tag);
+    } else {
+        world_schedule(e->world, RESUME_US, fire_must_resume, e, item, tag);
     }
 }
 
@@ -100,7 +114,7 @@ static void give_back(struct sim_env *e)
     if (e->disk.others_bytes > 0) {
         world_trace(e->world, "%s has space again", e->name);
         e->disk.others_bytes = 0;
-        world_schedule(e->world, RESUME_US, fire_must_resume, e, NULL, e->boot);
+        expect_resume(e, NULL, e->boot);
     }
 }
 
