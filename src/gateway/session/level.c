@@ -91,9 +91,17 @@ static bool is_held(const struct server *s, const struct command *command)
             ((command->flags & COMMAND_PREPARED) != 0 && catalog_has_effect(command)));
 }
 
+/* The timeout may have grown: a node that has just started does not know how far its peers are. */
 static void level_due(struct env_timer *timer)
 {
     struct session *session = container_of(timer, struct session, deadline.timer);
+    struct server *s = session->server;
+    uint64_t waited_ms = (env_now_us(s->env) - session->deadline.set_us) / MS_US;
+    uint64_t timeout_ms = router_request_timeout_ms(s->router);
+    if (waited_ms < timeout_ms) {
+        env_timer_start(s->env, timer, timeout_ms - waited_ms);
+        return;
+    }
     session->deadline.has_passed = true;
     session_wait_end(session, AWAIT_CLUSTER);
     session_mark_dirty(session);

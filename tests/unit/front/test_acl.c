@@ -196,6 +196,19 @@ TEST(commands_wait_for_a_lease_and_are_then_refused)
     stop();
 }
 
+TEST(a_wait_grows_with_a_distance_that_is_learned_meanwhile)
+{
+    start_as_ann("on nopass +@all");
+    pass(&s, ACL_LEASE_MS);
+    CHECK_SAYS(&a, "PING\r\n", "");
+    s.below.env.base.round_trip_ms = 300;
+    pass(&s, router_request_timeout_ms(s.server.router) - 1);
+    CHECK_TEXT(heard(&a), "");
+    pass(&s, 1);
+    CHECK_TEXT(heard(&a), UNKNOWN);
+    stop();
+}
+
 /* The router delivers the version after the server has had its share of the turn. */
 TEST(a_lease_that_comes_late_in_a_turn_causes_another)
 {
