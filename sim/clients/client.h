@@ -51,6 +51,7 @@ struct workload_client {
     struct workload *workload;
     unsigned index;
     enum client_role role;
+    bool has_old_pipeline; /* It was sent while disks could be full, and still lacks replies. */
     struct prng prng;
     struct sim_conn *conn;
     unsigned node; /* the node of the current or last connection */

@@ -380,12 +380,16 @@ static void take_pipelined(struct workload_client *c,
     enum fate fate = FATE_TOLD;
     if (v->type == RESP_TYPE_ERROR) {
         bool may_need_space = pipeline_is_write(command) || pipeline_meets_any_key(command);
-        fate = client_fate_of_error(w, v->text, may_need_space);
+        /* With order by key, an early refusal can wait long behind the replies before it. */
+        bool may_be_old = c->has_old_pipeline && may_need_space && w->options.has_full_disks &&
+                          starts_with(v->text, "MISCONF ");
+        fate = may_be_old ? FATE_REFUSED : client_fate_of_error(w, v->text, may_need_space);
         pipeline_not_told(c->pipeline, fate == FATE_REFUSED);
     } else if (!pipeline_told(c->pipeline, v, items)) {
         fate = FATE_BAD;
     }
     c->pending_count--;
+    c->has_old_pipeline = c->has_old_pipeline && c->pending_count > 0;
     if (fate == FATE_BAD) {
         fail_pipeline(c, command, v);
     }

@@ -299,6 +299,9 @@ void workload_expect_space(struct workload *w, uint64_t patience_us)
         from_us = MAX(from_us, blind_until_us);
     }
     w->no_space_until_us = from_us + patience_us;
+    for (unsigned i = 0; i < w->client_count; i++) {
+        w->clients[i].has_old_pipeline = w->clients[i].pending_count > 0;
+    }
 }
 
 void workload_drain(struct workload *w)
