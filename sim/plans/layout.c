@@ -12,6 +12,7 @@
 #define FAULTS_US_MAX (70 * SECOND_US)
 /* A share of the limit may be in flight. Here that is one key, so each takes a round trip. */
 #define CACHE_REQUEST_MS 10000u
+#define OLDER_ROUND_TRIP_US_MAX (200 * MS_US)
 #define SESSION_S_MAX 30u /* The checker needs each timeout to be granted as it was asked for. */
 #define SITES 3u
 #define ZONES_US_MAX (4 * MS_US)
@@ -143,6 +144,11 @@ void layout_pick(struct plan *plan, struct world *world, enum layout_kind wanted
     world->round_trip_us = l->round_trip_us;
     if (plan->cache.is_on) {
         plan->env.request_timeout_ms = CACHE_REQUEST_MS;
+    }
+    /* Older builds measure no links, so their operator has to raise the election timeout. */
+    if (plan->env.older_build_per_mille > 0 && l->round_trip_us >= OLDER_ROUND_TRIP_US_MAX) {
+        uint32_t ms = (uint32_t)(3 * l->round_trip_us / MS_US);
+        plan->env.election_timeout_ms = MAX(plan->env.election_timeout_ms, ms);
     }
     slow_down(plan, world);
 }
