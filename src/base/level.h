@@ -94,7 +94,9 @@ enum level {
     LEVEL_PIPELINES = 20,
     /* Nodes measure their links. Windows, timers and the places of leaders follow from that. */
     LEVEL_LINKS = 21,
-    LEVEL_NEWEST = LEVEL_LINKS,
+    /* Commands about connections reach all nodes. Groups may have five voters, and be recovered. */
+    LEVEL_HOSTS = 22,
+    LEVEL_NEWEST = LEVEL_HOSTS,
 };
 
 #endif
