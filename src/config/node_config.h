@@ -29,6 +29,7 @@ struct node_config {
     uint32_t announce_ports[ENDPOINT_COUNT]; /* The default is the bound port. */
     uint32_t weight;
     uint32_t groups;              /* data groups, at the first start */
+    uint32_t copies;              /* voters of each group; 0 leaves the cluster's as they are */
     uint32_t election_timeout_ms; /* A follower waits 1 to 2 times this long. */
     uint32_t request_timeout_ms;
     uint32_t script_time_ms;  /* The default is half of that. */

@@ -122,7 +122,7 @@ bool map_is_valid(const struct map *map)
             }
         }
     }
-    return true;
+    return map->copies == 0 || map_is_copies(map->copies);
 }
 
 uint32_t map_count_nodes(const struct map *map)

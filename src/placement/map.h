@@ -18,7 +18,13 @@
 #define MAP_ID_BYTES 16u
 /* An address, zone or host fits into this size with its NUL. */
 #define MAP_WORD_BYTES 272u
-/* A group has room for its five copies, their replacements, and some that are on their way out. */
+/* A group has one of these numbers of voters, if there are enough nodes. */
+#define MAP_COPIES_DEFAULT 3u
+#define MAP_COPIES_MAX 5u
+/*
+ * A group has room for five copies, those of non-voting nodes, and three replacements at a time.
+ * The size of a report of roles depends on it.
+ */
 #define MAP_REPLICAS_MAX 12u
 /* The text of the largest map fits into one row. */
 #define MAP_TEXT_BYTES_MAX MIB
@@ -127,6 +133,7 @@ struct map {
     enum map_cause series;  /* Unless it is NONE, splits follow each other, and moves wait. */
     bool has_chosen_groups; /* The cluster was founded with --groups. */
     char leader_zone[MAP_WORD_BYTES]; /* preferred for leaders, from LEVEL_LINKS on; or empty */
+    uint32_t copies; /* what an operator has chosen, from LEVEL_HOSTS on; or 0 (see map_copies) */
 };
 
 /*
@@ -146,6 +153,17 @@ static inline struct map_node *map_node(const struct map *map, uint32_t number)
 {
     ensure_slow(number >= 1 && number <= map->node_count);
     return &map->nodes[number - 1];
+}
+
+static inline bool map_is_copies(uint64_t count)
+{
+    return count == MAP_COPIES_DEFAULT || count == MAP_COPIES_MAX;
+}
+
+/* Returns how many voters each data group is to have. */
+static inline uint32_t map_copies(const struct map *map)
+{
+    return map->copies != 0 ? map->copies : MAP_COPIES_DEFAULT;
 }
 
 /* Returns true if this is the number of a node that the others still talk to. */

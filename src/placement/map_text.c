@@ -159,6 +159,9 @@ void map_print(const struct map *map, struct buf *out)
     if (map->leader_zone[0] != '\0') {
         buf_printf(out, "prefer %s\n", map->leader_zone);
     }
+    if (map->copies != 0) {
+        buf_printf(out, "copies %" PRIu32 "\n", map->copies);
+    }
     for (uint32_t g = 0; g < map->group_count; g++) {
         print_group(map, g, out);
     }
@@ -283,6 +286,9 @@ struct map *map_parse(struct bytes text)
     take_growth(&rest, map);
     if (words_take_if(&rest, "prefer")) {
         set_word(map->leader_zone, words_take(&rest));
+    }
+    if (words_take_if(&rest, "copies")) {
+        map->copies = words_take_number(&rest, MAP_COPIES_DEFAULT, MAP_COPIES_MAX);
     }
     for (uint32_t g = 0; g < map->group_count; g++) {
         take_group(&rest, map, &map->groups[g]);
