@@ -93,11 +93,13 @@
 
 /* ---- Connections ----------------------------------------------------------------------------- */
 
+/* Limits `maxclients`, the clients' connections to a node. `ulimit -Hn` may allow fewer. */
+#define LIMIT_CONNECTIONS 1000000u
 /*
- * Limits the clients' connections to a node. Further ones are refused, and sooner if `ulimit -n` is
- * low.
+ * Is the default of `maxclients`. Further connections are refused. Above this value, a node's
+ * limits on subscriptions, awaited keys and tracked keys grow in proportion to `maxclients`.
  */
-#define LIMIT_CONNECTIONS 10000u
+#define LIMIT_DEFAULT_CONNECTIONS 10000u
 /* Limits the name of a client. */
 #define LIMIT_CLIENT_NAME_BYTES 256u
 /* Limits the unanswered commands of a connection. Further commands wait. */

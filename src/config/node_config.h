@@ -37,6 +37,7 @@ struct node_config {
     uint32_t down_out_ms;     /* absence after which a node's copies are remade */
     /* Joins cause splits after this time, and space or load after 30 times as long. */
     uint32_t split_after_ms;
+    uint32_t max_clients;
     uint32_t zookeeper_timeout_min_ms;
     uint32_t zookeeper_timeout_max_ms;
     bool is_auto_join; /* A new directory founds only if all of `cluster` are new, else it joins. */

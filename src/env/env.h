@@ -186,6 +186,7 @@ struct env_ops {
     void (*conn_resume)(struct env_conn *conn);
     void (*conn_close)(struct env_conn *conn);
     bool (*conn_set_cipher)(struct env_conn *conn, struct env_cipher *cipher); /* may be NULL */
+    uint32_t (*clients_max)(struct env *env);                                  /* may be NULL */
 
     enum status (*dir_create)(struct env *env, const char *path);
     enum status (*dir_sync)(struct env *env, const char *path);
@@ -336,6 +337,12 @@ MUST_CHECK static inline enum status env_listen(struct env *env,
                                                 struct error *error)
 {
     return env->ops->listen(env, address, listener, error);
+}
+
+/* Raises the limit of open files if it can, and returns how many clients it allows. */
+static inline uint32_t env_clients_max(struct env *env)
+{
+    return env->ops->clients_max != NULL ? env->ops->clients_max(env) : UINT32_MAX;
 }
 
 /*

@@ -21,7 +21,9 @@ static struct gate_limits limits_of(enum tls_port port)
 {
     unsigned workers = env_crew_size(ENV_CREW_TLS);
     const struct gate_limits limits[TLS_PORT_COUNT] = {
-        [TLS_PORT_CLIENTS] = {LIMIT_TLS_HANDSHAKES, LIMIT_CONNECTIONS, .working = workers - 1},
+        [TLS_PORT_CLIENTS] = {LIMIT_TLS_HANDSHAKES,
+                              LIMIT_DEFAULT_CONNECTIONS,
+                              .working = workers - 1},
         [TLS_PORT_PEERS] = {TLS_PEER_HANDSHAKES_MAX, .working = workers},
         [TLS_PORT_HTTP] = {LIMIT_TLS_HANDSHAKES, .working = 1},
     };

@@ -34,6 +34,8 @@ struct command_admin {
     uint32_t (*acknowledged_replicas)(void *owner);
     /* Returns the entries applied on this node over all groups (INFO's master_repl_offset). */
     uint64_t (*applied_entries)(void *owner);
+    /* Returns how many clients the limit of open files allows. It may be NULL. */
+    uint32_t (*clients_max)(void *owner);
     /* Resets the counters of INFO. */
     void (*reset_stats)(void *owner);
     /*

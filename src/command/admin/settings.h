@@ -51,9 +51,10 @@ struct settings {
 
 #define SETTINGS_DEFAULT                                                                           \
     {                                                                                              \
-        .slowlog_slower_than_us = 10000, .slowlog_max_len = 128, .max_clients = LIMIT_CONNECTIONS, \
-        .acllog_max_len = 128, .is_expiring = true, .keepalive_s = LIMIT_SILENCE_S,                \
-        .subscriber_bytes = LIMIT_SUBSCRIBER_BYTES, .tracked_keys = LIMIT_TRACKED_KEYS,            \
+        .slowlog_slower_than_us = 10000, .slowlog_max_len = 128,                                   \
+        .max_clients = LIMIT_DEFAULT_CONNECTIONS, .acllog_max_len = 128, .is_expiring = true,      \
+        .keepalive_s = LIMIT_SILENCE_S, .subscriber_bytes = LIMIT_SUBSCRIBER_BYTES,                \
+        .tracked_keys = LIMIT_TRACKED_KEYS,                                                        \
         .thresholds = {.hash_entries = 512,                                                        \
                        .hash_value = 64,                                                           \
                        .list_size = -2,                                                            \

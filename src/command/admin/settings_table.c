@@ -76,7 +76,7 @@ const struct setting setting_table[] = {
     {.name = "client-order", .type = SETTING_CHOICE, .change = SETTING_LIVE, .show = show_order,
      .choices = "strict, key", .offset = offsetof(struct settings, client_order)},
     LIVE("latency-monitor-threshold", latency_threshold_ms, 0, INT64_MAX, 0, NULL),
-    LIVE("maxclients", max_clients, 1, CLIENTS_MAX, LIMIT_CONNECTIONS,
+    LIVE("maxclients", max_clients, 1, CLIENTS_MAX, LIMIT_DEFAULT_CONNECTIONS,
          "this server takes no more connections than it does now"),
     {.name = "notify-keyspace-events", .type = SETTING_EVENTS, .change = SETTING_LIVE,
      .offset = offsetof(struct settings, event_flags), .limit = EVENTS_MISS - 1,

@@ -7,7 +7,7 @@
 #define STEP_PAUSE_MS 1u
 #define RESERVE_PAUSE_MS 5u
 /* A connection has one routine at most, but those of clients that have gone run to their end. */
-#define ROUTINES_MAX LIMIT_CONNECTIONS
+#define ROUTINES_MAX LIMIT_DEFAULT_CONNECTIONS
 /* A routine that finds a program needs only the command's name, the program's, and the key count.
  */
 #define SCRIPT_ARGS 3u
