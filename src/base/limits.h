@@ -519,6 +519,8 @@
 #define LIMIT_NODES 256u
 /* Limits the founders, which are the nodes in `--cluster`. */
 #define LIMIT_FOUNDERS 16u
+/* Limits the nodes of one server, which `--nodes` asks for. */
+#define LIMIT_SIBLINGS 32u
 /* Limits the weight of a node. */
 #define LIMIT_WEIGHT 1000u
 /* Limits the groups of data. Group 0, which holds the cluster's metadata, does not count. */

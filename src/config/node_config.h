@@ -27,6 +27,9 @@ struct node_config {
     uint64_t log_segment_bytes;
     uint32_t log_segments;                   /* closed segments kept before a sync frees them */
     uint32_t announce_ports[ENDPOINT_COUNT]; /* The default is the bound port. */
+    /* The supervisor sets these two. Siblings have the same host and address for plain clients. */
+    uint32_t sibling_index; /* from 0 */
+    uint32_t sibling_count; /* with this node and those that leave; 0 without a supervisor */
     uint32_t weight;
     uint32_t groups;              /* data groups, at the first start */
     uint32_t copies;              /* voters of each group; 0 leaves the cluster's as they are */

@@ -186,6 +186,20 @@ static enum status check_store(const struct options *o, struct error *error)
                           o->store);
 }
 
+static enum status count_nodes(struct options *o, struct error *error)
+{
+    int64_t count = 0;
+    if (strcasecmp(o->nodes, "auto") != 0 &&
+        (!bytes_to_i64(bytes_of_text(o->nodes), &count) || count < 1 || count > LIMIT_SIBLINGS)) {
+        return options_refuse(error,
+                              "--nodes %s: give a number from 1 to %u, or auto",
+                              o->nodes,
+                              LIMIT_SIBLINGS);
+    }
+    o->node_count = (uint32_t)count;
+    return STATUS_OK;
+}
+
 /* Chooses the segment size. A small log needs small segments, because only whole ones are freed. */
 static enum status cut_log(struct options *o, struct error *error)
 {
@@ -305,6 +319,7 @@ enum status options_settle(struct options *o, struct error *error)
     spell_as_in_cluster(o);
     s = s == STATUS_OK ? options_check_exposure(o, error) : s;
     s = s == STATUS_OK ? options_check_http(o, error) : s;
+    s = s == STATUS_OK ? count_nodes(o, error) : s;
     struct master_names names;
     s = s == STATUS_OK ? master_names_parse(o->node.sentinel_masters, &names, error) : s;
     if (s == STATUS_OK && o->node.cluster != NULL) {

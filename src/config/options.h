@@ -64,7 +64,9 @@ struct command_line {
 /* `dougong server` */
 struct options {
     struct node_config node;
-    const char *config; /* the file that was read, or NULL */
+    const char *config;  /* the file that was read, or NULL */
+    const char *nodes;   /* a number, or "auto" */
+    uint32_t node_count; /* That number. For "auto" it is 0, and the caller fills it in. */
     bool only_checks;
     uint16_t maxmemory_mask; /* a bit for each of maxmemory_databases */
     const char *log_format;

@@ -181,6 +181,12 @@ const struct option options_server_table[] = {
      .min = 50, .max = 60000, .fallback = "300",
      .topic = OPTION_TOPIC_TIMEOUTS,
      .help = "how long a leader may be silent before the others elect one"},
+    {"--nodes", "N", OPTION_TEXT, offsetof(struct options, nodes),
+     .fallback = "1",
+     .topic = OPTION_TOPIC_RESOURCES,
+     .help = "how many nodes this server runs: up to 32, or auto for one for every four cores.\n"
+             "They share DIR, memory, threads and ports, but each one's ports for peers and\n"
+             "Cluster mode are 16 above the last one's. If N falls, the rest are removed"},
     {"--io-threads", "N", OPTION_NUMBER, offsetof(struct options, io_threads),
      .min = 1, .max = OPTIONS_IO_THREADS_MAX,
      .topic = OPTION_TOPIC_RESOURCES,
