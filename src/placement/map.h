@@ -65,6 +65,15 @@ enum map_splitting {
     MAP_SPLITTING_COUNT
 };
 
+/* A node had this as --copies when it last told the map, from LEVEL_HOSTS on. */
+enum map_option {
+    MAP_OPTION_NONE,
+    MAP_OPTION_THREE,
+    MAP_OPTION_FIVE,
+    MAP_OPTION_UNTOLD, /* It has joined a cluster that had chosen, and has not told it yet. */
+    MAP_OPTION_COUNT
+};
+
 /* Groups split by themselves for one of these causes. */
 enum map_cause {
     MAP_CAUSE_NONE,
@@ -101,6 +110,7 @@ struct map_node {
     enum map_state state;
     enum map_health health;
     enum map_splitting splitting;
+    enum map_option copies_option;
     bool is_forced; /* Its replicas go even if that leaves a group with two. */
     bool is_full;   /* Its disk had no room for a new replica, and is still full. */
 };

@@ -9,7 +9,8 @@
 enum node_flag {
     FLAG_FORCED = 1,
     FLAG_FULL = 2,
-    FLAG_SPLITTING = 4, /* times an enum map_splitting */
+    FLAG_SPLITTING = 4,                                 /* times an enum map_splitting */
+    FLAG_COPIES = FLAG_SPLITTING * MAP_SPLITTING_COUNT, /* times an enum map_option */
 };
 
 static const char *const states[MAP_STATE_COUNT] = {"member",
@@ -92,7 +93,7 @@ static void print_node(const struct map *map, uint32_t number, struct buf *out)
                states[node->state],
                healths[node->health],
                (node->is_forced ? FLAG_FORCED : 0) | (node->is_full ? FLAG_FULL : 0) |
-                   (int)node->splitting * FLAG_SPLITTING);
+                   (int)node->splitting * FLAG_SPLITTING | (int)node->copies_option * FLAG_COPIES);
     map_profile_print(&node->profile, out);
     buf_append_text(out, "\n");
     print_endpoints(&node->endpoints, out);
@@ -200,8 +201,9 @@ static void take_node(struct bytes *rest, struct map_node *out)
     out->tenancy = words_take_number(rest, 0, MAP_TENANCY_MAX);
     out->state = (enum map_state)words_take_name(rest, states, MAP_STATE_COUNT);
     out->health = (enum map_health)words_take_name(rest, healths, MAP_HEALTH_COUNT);
-    uint32_t flags = words_take_number(rest, 0, MAP_SPLITTING_COUNT * FLAG_SPLITTING - 1);
-    out->splitting = (enum map_splitting)(flags / FLAG_SPLITTING);
+    uint32_t flags = words_take_number(rest, 0, MAP_OPTION_COUNT * FLAG_COPIES - 1);
+    out->copies_option = (enum map_option)(flags / FLAG_COPIES);
+    out->splitting = (enum map_splitting)(flags % FLAG_COPIES / FLAG_SPLITTING);
     out->is_forced = (flags & FLAG_FORCED) != 0;
     out->is_full = (flags & FLAG_FULL) != 0;
     take_profile(rest, &out->profile);
