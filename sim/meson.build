@@ -152,6 +152,7 @@ sim_lib = static_library(
         'plans/subscribers_stories.c',
         'plans/users.c',
         'plans/volumes.c',
+        'plans/weights.c',
         'plans/znodes.c',
         'plans/zones.c',
     ),

@@ -148,6 +148,8 @@ static inline bool plan_has_slow_reads(const struct plan *plan)
 const char *plan_name(enum plan_kind kind);
 /* Makes the first `count` machines the founders. */
 void plan_set_founders(struct plan *plan, unsigned count);
+/* Chooses among the random faults of its kind (weights.c). */
+void plan_pick_fault_weights(struct plan *plan, struct prng *p);
 /* Turns a plan into one whose operator changes the members (members.c). */
 void plan_pick_members(struct plan *plan, struct prng *p);
 /* Takes the random faults and the odd timeouts out of a plan. */
