@@ -103,6 +103,7 @@ static void run_init(struct run *r)
         options.skew_ppm = plan->skew_ppm[i];
         options.weight = plan->weights[i];
         options.zone = plan->zones[i];
+        options.host = plan->hosts[i];
         sim_env_init(&r->nodes[i], &r->network, i, &options);
         if (i >= plan->founders) {
             sim_env_vacate(&r->nodes[i], SIM_CRASH_KILL);
@@ -499,7 +500,7 @@ static void restore(struct run *old, struct run_result *result)
     result->hash = r->world.trace_hash;
     result->contains[RUN_INTO_ONE] = r->plan.founders == 1;
     result->contains[RUN_INTO_THREE] = r->plan.founders == 3;
-    result->contains[RUN_INTO_SIX] = r->plan.founders == SIM_NODES_MAX;
+    result->contains[RUN_INTO_SIX] = r->plan.founders == PLAN_NODES_MAX;
     result->contains[RUN_RESUMED] = r->restorer.has_resumed;
     result->contains[RUN_ABORTED] = r->restorer.has_aborted;
     result->contains[RUN_KEPT_OUT] = r->restorer.has_refused;

@@ -13,8 +13,13 @@
 
 static void move_clock(struct faults *f, unsigned index, int64_t offset_ms)
 {
-    sim_env_clock_jump(f->network->machines[index], offset_ms - f->clock_offset_ms[index]);
-    f->clock_offset_ms[index] = offset_ms;
+    for (unsigned i = 0; i < f->network->machine_count; i++) {
+        struct sim_env *e = f->network->machines[i];
+        if (sim_env_shares_host(e, f->network->machines[index])) {
+            sim_env_clock_jump(e, offset_ms - f->clock_offset_ms[i]);
+            f->clock_offset_ms[i] = offset_ms;
+        }
+    }
 }
 
 /* Sets a clock this far from the true time, for which the checkers then allow. */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "sim/machine/env.h"
 
 #define PURPOSE_LINKS 901u
 #define SWIZZLE_STEP_US_MAX (700 * MS_US)
@@ -386,7 +387,8 @@ void links_reroute(struct links *l, uint64_t bytes_per_s_min)
     bool is_all = prng_chance(&l->prng, 500);
     for (unsigned a = 0; a < l->network->machine_count; a++) {
         for (unsigned b = 0; b < a; b++) {
-            if (is_all || (a == MAX(from, to) && b == MIN(from, to))) {
+            bool is_local = sim_env_shares_host(l->network->machines[a], l->network->machines[b]);
+            if (!is_local && (is_all || (a == MAX(from, to) && b == MIN(from, to)))) {
                 links_draw_routes(l->network, &l->prng, a, b, bytes_per_s_min);
                 links_trace_routes(l->network, a, b);
             }

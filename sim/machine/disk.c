@@ -185,12 +185,21 @@ bool sim_disk_rot(struct sim_env *e, bool is_live)
 
 /* ---- space ----------------------------------------------------------------------------------- */
 
-uint64_t sim_disk_free(const struct sim_disk *d)
+static uint64_t bytes_used(const struct sim_disk *d)
 {
-    uint64_t used = d->others_bytes + d->dead_bytes + store_medium_bytes(d->medium);
+    uint64_t used = d->dead_bytes + store_medium_bytes(d->medium);
     for (size_t i = 0; i < d->names.now.count; i++) {
         const struct sim_inode *inode = d->names.now.items[i].inode;
         used += inode != NULL ? inode->now.size : 0;
+    }
+    return used;
+}
+
+uint64_t sim_disk_free(const struct sim_disk *d)
+{
+    uint64_t used = d->others_bytes + bytes_used(d);
+    for (const struct sim_disk *other = d->next; other != NULL && other != d; other = other->next) {
+        used += bytes_used(other);
     }
     return d->capacity_bytes > used ? d->capacity_bytes - used : 0;
 }

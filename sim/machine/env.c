@@ -268,7 +268,8 @@ static bool settle(struct sim_env *e)
         if (sim_disk_open_files(&e->disk) > 0) {
             world_fail(e->world, "%s left files open after a clean stop", e->name);
         }
-        sim_env_end(e, prng_chance(&e->prng, 500) ? SIM_CRASH_POWER_LOSS : SIM_CRASH_KILL);
+        bool is_switched_off = e->options.host == 0 && prng_chance(&e->prng, 500);
+        sim_env_end(e, is_switched_off ? SIM_CRASH_POWER_LOSS : SIM_CRASH_KILL);
         return false;
     }
     sim_env_wake(e);
@@ -462,6 +463,17 @@ void sim_env_begin(struct sim_env *e)
 
 /* ---- lifecycle of the machine ---------------------------------------------------------------- */
 
+static void share_disk(struct sim_env *e)
+{
+    for (unsigned i = 0; i < e->index && e->disk.next == NULL; i++) {
+        struct sim_env *other = e->network->machines[i];
+        if (sim_env_shares_host(e, other)) {
+            e->disk.next = other->disk.next != NULL ? other->disk.next : &other->disk;
+            other->disk.next = &e->disk;
+        }
+    }
+}
+
 void sim_env_init(struct sim_env *e,
                   struct sim_network *network,
                   unsigned index,
@@ -495,6 +507,7 @@ void sim_env_init(struct sim_env *e,
     ensure(network->machine_count == index);
     ensure(index < SIM_NODES_MAX);
     network->machines[network->machine_count++] = e;
+    share_disk(e);
 }
 
 void sim_env_deinit(struct sim_env *e)
@@ -515,7 +528,7 @@ static void fire_boot(void *owner, void *item, uint64_t tag)
     }
 }
 
-void sim_env_end(struct sim_env *e, enum sim_crash kind)
+static void end_process(struct sim_env *e, enum sim_crash kind)
 {
     ensure(e->place == SIM_PLACE_OUTSIDE);
     world_trace(e->world,
@@ -547,6 +560,32 @@ void sim_env_end(struct sim_env *e, enum sim_crash kind)
     world_schedule(e->world, down_us, fire_boot, e, NULL, e->boot);
 }
 
+static void note_crash(const struct sim_env *e)
+{
+    if (e->network->crashing != NULL) {
+        e->network->crashing(e->network->owner, e);
+    }
+}
+
+void sim_env_end(struct sim_env *e, enum sim_crash kind)
+{
+    end_process(e, kind);
+    for (unsigned i = 0; kind == SIM_CRASH_POWER_LOSS && i < e->network->machine_count; i++) {
+        struct sim_env *other = e->network->machines[i];
+        if (other == e || !sim_env_shares_host(e, other)) {
+            continue;
+        }
+        if (other->is_up) {
+            note_crash(other);
+            end_process(other, kind);
+        } else {
+            /* A node that was killed earlier has left its unsynced data in the page cache. */
+            other->is_powerless = true;
+            sim_disk_crash(other, kind);
+        }
+    }
+}
+
 /* Keeps the machine down for good, because its node rightly refuses to serve from this disk. */
 static void refuse(struct sim_env *e)
 {
@@ -558,9 +597,7 @@ static void refuse(struct sim_env *e)
 void sim_env_crash(struct sim_env *e, enum sim_crash kind)
 {
     ensure(e->is_up);
-    if (e->network->crashing != NULL) {
-        e->network->crashing(e->network->owner, e);
-    }
+    note_crash(e);
     world_fault(e->world, kind == SIM_CRASH_KILL ? SIM_FAULT_KILL : SIM_FAULT_POWER_LOSS);
     sim_env_end(e, kind);
 }

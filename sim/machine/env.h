@@ -59,8 +59,9 @@ struct sim_disk {
     struct list handles; /* struct env_file */
     struct sim_directory names;
     struct store_medium *medium; /* the store's data, counted as part of this disk */
+    const struct sim_disk *next; /* in the ring of those that share a host's space; or NULL */
     uint64_t capacity_bytes;
-    uint64_t others_bytes; /* space taken by other programs */
+    uint64_t others_bytes; /* space taken by other programs; the same all round the ring */
     uint64_t dead_bytes;   /* space of deleted rows that the store has not reclaimed */
     bool is_locked;
     uint64_t ops_until_death; /* 0 if no death is planned */
@@ -117,6 +118,8 @@ struct sim_env_options {
     uint32_t down_out_ms;
     uint32_t spread_after_ms;
     uint32_t weight;
+    uint32_t copies;
+    unsigned host;    /* Machines with the same number are siblings. 0: a host of its own. */
     const char *zone; /* may be NULL */
     bool is_non_voting;
     bool is_auto_join;
@@ -217,6 +220,7 @@ struct sim_env {
     uint64_t filled_at_us;
     uint64_t fill_left_bytes;
     uint64_t fill_tag; /* raised to cancel the scheduled steps of an earlier fill */
+    char host_name[SIM_NAME_BYTES];
     char dir[SIM_PATH_BYTES];
     char root[SIM_NAME_BYTES + 1];
 };
@@ -235,6 +239,7 @@ void sim_env_deinit(struct sim_env *e);
 void sim_env_boot(struct sim_env *e);
 /*
  * Crashes the machine now; it restarts unless is_kept_down. Never call this from a node callback.
+ * Any loss of power also hits its siblings, as does a full disk.
  */
 void sim_env_crash(struct sim_env *e, enum sim_crash kind);
 /* Plans a crash after `deliveries` more loop events, possibly in the middle of a turn. */
@@ -305,6 +310,11 @@ void sim_env_move(struct sim_env *e);
 /* Has later starts name this port of all other occupied machines in --join. */
 void sim_env_set_seeds(struct sim_env *e, enum sim_port port);
 
+/* Siblings share their power, their clock and the space on their disk. */
+static inline bool sim_env_shares_host(const struct sim_env *a, const struct sim_env *b)
+{
+    return a == b || (a->options.host != 0 && a->options.host == b->options.host);
+}
 static inline bool sim_env_is_running(const struct sim_env *e)
 {
     return e->is_up && !e->env.is_halted;

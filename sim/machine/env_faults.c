@@ -108,13 +108,36 @@ static void expect_resume(void *owner, void *item, uint64_t tag)
     }
 }
 
+static void on_whole_host(struct sim_env *e,
+                          void (*fn)(struct sim_env *e, uint64_t value),
+                          uint64_t value)
+{
+    for (unsigned i = 0; i < e->network->machine_count; i++) {
+        if (sim_env_shares_host(e, e->network->machines[i])) {
+            fn(e->network->machines[i], value);
+        }
+    }
+}
+
+static void set_filled_at(struct sim_env *e, uint64_t us)
+{
+    e->filled_at_us = us;
+}
+
+static void set_others_bytes(struct sim_env *e, uint64_t bytes)
+{
+    e->disk.others_bytes = bytes;
+    if (bytes == 0) {
+        world_trace(e->world, "%s has space again", e->name);
+        expect_resume(e, NULL, e->boot);
+    }
+}
+
 static void give_back(struct sim_env *e)
 {
     e->fill_tag++;
     if (e->disk.others_bytes > 0) {
-        world_trace(e->world, "%s has space again", e->name);
-        e->disk.others_bytes = 0;
-        expect_resume(e, NULL, e->boot);
+        on_whole_host(e, set_others_bytes, 0);
     }
 }
 
@@ -131,7 +154,7 @@ static void take_space(struct sim_env *e, uint64_t left_bytes)
 {
     uint64_t free_bytes = sim_disk_free(&e->disk);
     if (free_bytes > left_bytes) {
-        e->disk.others_bytes += free_bytes - left_bytes;
+        on_whole_host(e, set_others_bytes, e->disk.others_bytes + free_bytes - left_bytes);
         world_trace(e->world, "%s disk is filled, %" PRIu64 " bytes left", e->name, left_bytes);
     }
 }
@@ -152,7 +175,7 @@ void sim_env_crowd(struct sim_env *e, uint64_t left_bytes)
     if (left_bytes == UINT64_MAX) {
         give_back(e);
     } else {
-        e->filled_at_us = e->world->now_us;
+        on_whole_host(e, set_filled_at, e->world->now_us);
         take_space(e, left_bytes);
     }
 }
@@ -178,7 +201,7 @@ void sim_env_fill(struct sim_env *e, uint64_t left_bytes, uint64_t us)
 {
     e->fill_tag++;
     e->fill_left_bytes = left_bytes;
-    e->filled_at_us = e->world->now_us;
+    on_whole_host(e, set_filled_at, e->world->now_us);
     world_fault(e->world, SIM_FAULT_FILL);
     take_space(e, MAX(left_bytes, e->options.disk_reserve));
     world_schedule(e->world, FILL_STEP_US, fire_fill_on, e, NULL, e->fill_tag);

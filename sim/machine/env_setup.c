@@ -53,6 +53,7 @@ static void on_zk_applied(struct env *env,
 struct node_options sim_env_node_options(struct sim_env *e)
 {
     const struct sim_env_options *o = &e->options;
+    (void)snprintf(e->host_name, sizeof e->host_name, "h%u", o->host);
     return (struct node_options){
         .config.data_dir = e->dir,
         .listen = e->addresses[SIM_PORT_CLIENT],
@@ -87,6 +88,8 @@ struct node_options sim_env_node_options(struct sim_env *e)
         .config.split_after_ms = o->split_after_ms,
         .config.weight = o->weight,
         .config.zone = o->zone,
+        .host = o->host != 0 ? e->host_name : NULL,
+        .config.copies = o->copies,
         .config.is_non_voting = o->is_non_voting,
         .password_cost = 1,
         .stop_wanted = sim_env_stop_wanted,

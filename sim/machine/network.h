@@ -12,10 +12,10 @@
 #include "sim/machine/world.h"
 
 #ifndef SIM_NODES_MAX /* The programs of sim/measure build the machines with higher limits. */
-#define SIM_NODES_MAX 6u
+#define SIM_NODES_MAX 9u
 #endif
 #define SIM_CLIENTS_MAX 28u
-/* Hosts are the endpoints of links. Machines are numbered first, then clients. */
+/* To the network each machine and each client is a host. Machines are numbered first. */
 #define SIM_HOSTS_MAX (SIM_NODES_MAX + SIM_CLIENTS_MAX)
 #define SIM_ADDRESS_BYTES 32
 #define SIM_MBIT ((uint64_t)125000) /* 1 Mbit/s, in bytes a second */

@@ -87,7 +87,7 @@ static void keep_faults_of_machine(struct faults_options *o)
 
 void plan_init_restore(struct plan *plan, const struct plan *old, uint64_t old_us, struct prng *p)
 {
-    static const unsigned sizes[] = {1, 3, SIM_NODES_MAX};
+    static const unsigned sizes[] = {1, 3, PLAN_NODES_MAX};
     *plan = (struct plan){
         .kind = PLAN_BACKUPS,
         .nodes = sizes[prng_below(p, COUNT_OF(sizes))],
@@ -115,6 +115,6 @@ void plan_init_restore(struct plan *plan, const struct plan *old, uint64_t old_u
     }
     if (old->admin.is_on) {
         plan->admin = old->admin;
-        plan->nodes += plan->nodes < SIM_NODES_MAX ? 1 : 0;
+        plan->nodes += plan->nodes < PLAN_NODES_MAX ? 1 : 0;
     }
 }

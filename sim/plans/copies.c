@@ -13,7 +13,7 @@ void plan_pick_copies(struct plan *plan, uint64_t seed, struct prng *p)
     bool is_older = seed % OLDER_STRIDE == 0;
     plan_set_founders(plan, prng_chance(p, 200) ? PLAN_FOUNDERS_MAX : 3);
     plan->nodes = is_older              ? plan->founders
-                  : prng_chance(p, 500) ? SIM_NODES_MAX
+                  : prng_chance(p, 500) ? PLAN_NODES_MAX
                                         : plan->founders + 1;
     plan->faults_us = 0;
     plan->faults.gap_us_max = prng_between(p, 300, 1500) * MS_US;

@@ -153,6 +153,11 @@ void layout_pick(struct plan *plan, struct world *world, enum layout_kind wanted
     slow_down(plan, world);
 }
 
+static unsigned place_of(const struct plan *plan, unsigned machine)
+{
+    return plan->hosts[machine] != 0 ? plan->hosts[machine] - 1 : machine;
+}
+
 void layout_apply(const struct plan *plan, struct sim_network *n)
 {
     const struct layout *l = &plan->layout;
@@ -160,11 +165,16 @@ void layout_apply(const struct plan *plan, struct sim_network *n)
         return;
     }
     struct prng p = world_prng(n->world, PURPOSE_ROUTES);
-    unsigned far = (unsigned)prng_below(&p, plan->nodes);
+    unsigned far = place_of(plan, (unsigned)prng_below(&p, plan->nodes));
     world_trace(n->world, "layout %s", layout_name(l->kind));
     for (unsigned a = 0; a < plan->nodes; a++) {
         for (unsigned b = 0; b < a; b++) {
-            bool is_apart = l->kind == LAYOUT_FAR ? a == far || b == far : a % SITES != b % SITES;
+            unsigned x = place_of(plan, a);
+            unsigned y = place_of(plan, b);
+            if (x == y) {
+                continue;
+            }
+            bool is_apart = l->kind == LAYOUT_FAR ? x == far || y == far : x % SITES != y % SITES;
             if (l->kind == LAYOUT_UNEVEN) {
                 links_draw_routes(n, &p, a, b, l->bytes_per_s);
             } else if (is_apart) {

@@ -45,7 +45,7 @@ static void pick_nodes(struct plan *plan, struct prng *p)
     static const unsigned founders[] = {1, 1, 3, 3, 3, 3, 4, 5};
     struct sim_env_options *o = &plan->env;
     plan_set_founders(plan, founders[prng_below(p, COUNT_OF(founders))]);
-    unsigned machines = prng_chance(p, 600) ? 4 : (unsigned)prng_between(p, 5, SIM_NODES_MAX);
+    unsigned machines = prng_chance(p, 600) ? 4 : (unsigned)prng_between(p, 5, PLAN_NODES_MAX);
     plan->nodes = MAX(machines, plan->founders);
     o->groups = prng_chance(p, 500) ? 1 : (uint32_t)prng_between(p, 2, 3);
     o->down_ms = (uint32_t)prng_between(p, 800, 3000);
@@ -130,7 +130,7 @@ static void pick_profiles(struct plan *plan, struct prng *p)
 static void pick_spread(struct plan *plan, struct prng *p)
 {
     struct sim_env_options *o = &plan->env;
-    plan->nodes = SIM_NODES_MAX;
+    plan->nodes = PLAN_NODES_MAX;
     plan_set_founders(plan, 3);
     plan->faults_us = 0;
     plan->faults.gap_us_max = prng_between(p, 1500, 5000) * MS_US;

@@ -17,9 +17,11 @@
 #include "sim/plans/layout.h"
 #include "sim/plans/members_stories.h"
 
+/* Only the plans of hosts.c go beyond these two. */
+#define PLAN_NODES_MAX 6u
 #define PLAN_FOUNDERS_MAX 5u
 #define PLAN_WEIGHT_MAX 3u
-#define PLAN_CLUSTER_BYTES (PLAN_FOUNDERS_MAX * SIM_ADDRESS_BYTES)
+#define PLAN_CLUSTER_BYTES (SIM_NODES_MAX * SIM_ADDRESS_BYTES)
 
 /* These seeds all have scripts, and neither large nor heavy values, which would only cost time. */
 #define PLAN_SCRIPTS_SEED_MIN 1000000u
@@ -110,6 +112,7 @@ struct plan {
     int64_t skew_ppm[SIM_NODES_MAX];
     uint32_t weights[SIM_NODES_MAX]; /* 0: the default */
     const char *zones[SIM_NODES_MAX];
+    unsigned hosts[SIM_NODES_MAX]; /* from 1 on; 0: a host of its own */
     struct workload_options workload;
     struct deals_options deals;
     struct dying_clients_options dying_clients;

@@ -80,7 +80,7 @@ void plan_add_splits(struct plan *plan, uint64_t seed, struct prng *p, bool is_f
         o->down_ms = (uint32_t)prng_between(p, 1000, 4000);
     }
     if (plan->kind == PLAN_MEMBERS && prng_chance(p, 200)) {
-        plan->nodes = SIM_NODES_MAX;
+        plan->nodes = PLAN_NODES_MAX;
         plan_set_founders(plan, PLAN_FOUNDERS_MAX);
         o->split_after_ms = (uint32_t)prng_between(p, 100, 1000);
     }

@@ -52,7 +52,7 @@ void plan_pick_volumes(struct plan *plan, struct prng *p)
     static const char *const zones[] = {"a", "a", "a", "b", "b", "c"};
     struct sim_env_options *o = &plan->env;
     plan_set_founders(plan, FOUNDERS);
-    plan->nodes = (unsigned)prng_between(p, FOUNDERS, SIM_NODES_MAX);
+    plan->nodes = (unsigned)prng_between(p, FOUNDERS, PLAN_NODES_MAX);
     if (plan->nodes == COUNT_OF(zones) && prng_chance(p, 700)) {
         memcpy(plan->zones, zones, sizeof zones);
     }
