@@ -694,10 +694,8 @@ static void check_minimum(struct run *r)
     }
 }
 
-void run_phases(struct run *r)
+static void start_trouble(struct run *r)
 {
-    form(r);
-    clients_start(r);
     if (r->plan.admin.is_on) {
         change_members(r);
     }
@@ -714,6 +712,17 @@ void run_phases(struct run *r)
         run_copies(r);
     } else if (r->plan.has_faults) {
         faults_start(&r->faults);
+    }
+}
+
+void run_phases(struct run *r)
+{
+    form(r);
+    clients_start(r);
+    if (plan_has_outages(&r->plan)) {
+        run_hosts(r);
+    } else {
+        start_trouble(r);
     }
     if (r->plan.kind == PLAN_BACKUPS) {
         backups_start(&r->backups);

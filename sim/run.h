@@ -8,6 +8,7 @@
 
 #include "sim/faults/carriers.h"
 #include "sim/faults/member_steps.h"
+#include "sim/faults/outages.h"
 #include "sim/faults/txn_phases.h"
 #include "sim/machine/world.h"
 #include "sim/plans/plan.h"
@@ -127,6 +128,18 @@ enum run_content {
     RUN_DISSOLVED,
     RUN_DEPARTED,
     RUN_CARRIER_UNKNOWN,
+    RUN_OUTAGE_OF_HOST, /* Writes have resumed although several nodes of a host were away. */
+    RUN_OUTAGE_OF_ZONE,
+    RUN_OUTAGE_IN_FOUNDING,
+    RUN_OUTAGE_IN_MOVE,
+    RUN_OUTAGE_IN_CHANGE, /* It began just after a leader had changed its voters. */
+    RUN_OUTAGE_IN_SPLIT,
+    RUN_OUTAGE_DOWN_OUT,
+    RUN_OUTAGE_AT_ONCE, /* It began as the one before it ended. */
+    RUN_OUTAGE_KINDS,   /* There is one of these for each enum outage_kind. */
+    RUN_OUTAGE_OF_PAIR = RUN_OUTAGE_KINDS + OUTAGE_KIND_COUNT,
+    RUN_OUTAGE_TO_FIVE,
+    RUN_OUTAGE_TO_THREE,
     RUN_SPLITS,
     RUN_SPLITS_CALM,
     RUN_SPLITS_UNASKED,

@@ -2,6 +2,7 @@
 #ifndef SIM_RUN_INTERNAL_H
 #define SIM_RUN_INTERNAL_H
 
+#include "sim/checkers/majorities.h"
 #include "sim/clients/backup/restorer.h"
 #include "sim/clients/busy_groups.h"
 #include "sim/clients/deploys.h"
@@ -60,6 +61,8 @@ struct run {
     struct splitter splitter;
     struct scenario scenario;
     struct skew skew;
+    struct majorities majorities;
+    bool contains[RUN_CONTENT_COUNT]; /* as far as a story has noted it */
     bool has_queued; /* A node was seen to fill as many copies at a time as it may. */
     struct prng prng;
     struct buf *report;
@@ -86,6 +89,8 @@ void run_restarts(struct run *r);
 void run_joins(struct run *r);
 /* Tells a story about where leaders and votes are (plans/zones.c). */
 void run_zones(struct run *r);
+/* Lets hosts, zones and pairs of nodes fail, from the founding on (plans/hosts_story.c). */
+void run_hosts(struct run *r);
 /* Takes the place of run_phases in the plan `volumes` (plans/volumes.c). */
 void run_volumes(struct run *r);
 /* Tries the limit of a healed cluster, and lifts it in the end (plans/evictions_story.c). */

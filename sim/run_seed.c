@@ -38,6 +38,9 @@ static void on_turned(void *owner, struct sim_env *e)
 {
     struct run *r = owner;
     watch_see_slots(&r->watch, e);
+    if (plan_has_outages(&r->plan)) {
+        majorities_turned(&r->majorities, e);
+    }
     scenario_turned(&r->scenario, e);
     steps_turned(&r->steps, e);
     if (r->plan.kind == PLAN_COMBINED) {
@@ -85,6 +88,7 @@ static void make_plan(struct run *r, enum plan_kind forced)
     plan_add_cache(&r->plan, seed);
     plan_add_stale_clients(&r->plan, seed);
     plan_add_splits(&r->plan, seed, &r->prng, has_splits);
+    plan_add_five_copies(&r->plan, seed);
 }
 
 static void run_init(struct run *r)
@@ -459,6 +463,7 @@ static struct run_result run_result(const struct run *r)
     for (unsigned i = 0; i < r->plan.nodes; i++) {
         result.boots += r->nodes[i].boot_count;
     }
+    memcpy(result.contains, r->contains, sizeof result.contains);
     note_contents(r, result.contains);
     note_changes(r, result.contains);
     note_spreading(r, result.contains);

@@ -393,7 +393,7 @@ static void fire_fault(void *owner, void *item, uint64_t tag)
         return;
     }
     enum sim_fault fault = pick_fault(f);
-    if (!inject_at_network(f, fault)) {
+    if (!f->is_suspended && !inject_at_network(f, fault)) {
         struct sim_env *e = faults_pick_machine(f);
         if (e != NULL) {
             inject_at_machine(f, fault, e);

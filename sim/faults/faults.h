@@ -33,6 +33,7 @@ struct faults {
     struct faults_options options;
     struct links links;
     bool is_on;
+    bool is_suspended; /* Random faults that fall due are left out. */
     /* private */
     struct prng prng;
     int64_t clock_offset_ms[SIM_NODES_MAX]; /* sum of each clock's jumps */

@@ -114,23 +114,55 @@ static enum sim_crash pick_crash(struct admin *o)
 }
 
 /* Some new machines take over the address of the one that they replace. */
-static bool join(struct admin *o, struct sim_env *e)
+static void set_up(struct admin *o, struct sim_env *e)
 {
-    if (!e->is_vacant || (map_of(o)->node_count >= NUMBERS_MAX && !o->is_finishing)) {
-        return false;
-    }
     sim_env_renew(e);
     if (prng_chance(&o->prng, 500)) {
         sim_env_move(e);
     }
     sim_env_set_seeds(e, prng_chance(&o->prng, 200) ? SIM_PORT_CLIENT : SIM_PORT_PEER);
     sim_env_release(e);
+}
+
+void admin_replace(struct admin *o, unsigned machines)
+{
+    for (unsigned i = 0; i < o->network->machine_count; i++) {
+        if ((machines >> i & 1) != 0) {
+            set_up(o, o->network->machines[i]);
+        }
+    }
+}
+
+static bool join(struct admin *o, struct sim_env *e)
+{
+    if (!e->is_vacant || (o->unreachable >> e->index & 1) != 0 ||
+        (map_of(o)->node_count >= NUMBERS_MAX && !o->is_finishing)) {
+        return false;
+    }
+    set_up(o, e);
     return true;
+}
+
+static bool is_member(const struct admin *o, const struct sim_env *e)
+{
+    return is_listed(o, e) && !is_drained(o, e) &&
+           map_node(map_of(o), e->number)->state == MAP_MEMBER;
+}
+
+static bool is_needed(const struct admin *o, const struct sim_env *e)
+{
+    bool has_heir = e->options.host == 0;
+    for (unsigned i = 0; i < o->network->machine_count; i++) {
+        const struct sim_env *other = o->network->machines[i];
+        has_heir |= other != e && sim_env_shares_host(e, other) && is_member(o, other);
+    }
+    return o->options.nodes_min > 0 && !is_drained(o, e) &&
+           (!has_heir || count(o, is_member) <= o->options.nodes_min);
 }
 
 static bool drain(struct admin *o, struct sim_env *e)
 {
-    if (!is_listed(o, e) || is_drained(o, e)) {
+    if (!is_listed(o, e) || is_drained(o, e) || is_needed(o, e)) {
         return false;
     }
     orders_wish(&o->orders, e->number, MAP_DRAINING, false);
@@ -148,7 +180,8 @@ static bool undrain(struct admin *o, struct sim_env *e)
 
 static bool remove_live(struct admin *o, struct sim_env *e)
 {
-    if (!is_listed(o, e) || count(o, is_staying) < PLANNER_COPIES + (is_drained(o, e) ? 0 : 1)) {
+    if (!is_listed(o, e) || is_needed(o, e) ||
+        count(o, is_staying) < PLANNER_COPIES + (is_drained(o, e) ? 0 : 1)) {
         return false;
     }
     orders_wish(&o->orders, e->number, MAP_REMOVING, false);
@@ -265,8 +298,11 @@ static void act(struct admin *o)
         undrain,    undrain,    remove_live, remove_live, remove_dead, remove_dead, force,
         admin_lose, admin_lose, admin_lose,  revive,      rebuild,     move,
     };
+    static const action_fn harmless[] =
+        {join, join, join, drain, undrain, remove_live, remove_dead};
     bool is_short = count(o, is_staying) < PLANNER_COPIES && prng_chance(&o->prng, 300);
-    action_fn action = actions[prng_below(&o->prng, COUNT_OF(actions))];
+    action_fn action = o->options.nodes_min > 0 ? harmless[prng_below(&o->prng, COUNT_OF(harmless))]
+                                                : actions[prng_below(&o->prng, COUNT_OF(actions))];
     if (act_anywhere(o, is_short ? join : action)) {
         o->is_waiting = prng_chance(&o->prng, 400);
         uint64_t gap_us = o->is_waiting ? world_paced(o->world, WAIT_US)

@@ -13,6 +13,8 @@ struct admin_options {
     bool is_on;
     bool is_gentle; /* Machines die only one at a time, and only if each group can go on. */
     bool may_force;
+    /* If not 0, it loses no node itself, and keeps so many members and one on each shared host. */
+    unsigned nodes_min;
     uint64_t gap_us_max; /* between two actions; 0 if a scenario acts instead */
 };
 
@@ -33,14 +35,15 @@ struct admin {
     struct orders orders;
     struct tally amid; /* the clients' operations while a change was under way */
     struct admin_changes changes;
-    uint64_t killed_us; /* when a machine last crashed */
+    uint64_t killed_us;   /* when a machine last crashed */
+    unsigned unreachable; /* No node can be set up on these machines; a bit for each. */
+    bool is_finishing;    /* see admin_finish */
     /* private */
     struct prng prng;
     uint64_t operations_seen;
-    uint64_t act_us; /* when the next action is due */
-    bool is_waiting; /* It is due earlier if all changes have ended. */
-    bool has_forced; /* A group may have only two voters, so no machine may be lost. */
-    bool is_finishing;
+    uint64_t act_us;     /* when the next action is due */
+    bool is_waiting;     /* It is due earlier if all changes have ended. */
+    bool has_forced;     /* A group may have only two voters, so no machine may be lost. */
     uint32_t first_dead; /* the number of the first node that died for good, or 0 */
     uint32_t nodes_then; /* the highest node number at that time */
 };
@@ -56,6 +59,8 @@ void admin_start(struct admin *o);
 bool admin_may_kill(const struct admin *o, const struct sim_env *e);
 /* Lets the machine die for good, unless the cluster need not survive that now. */
 bool admin_lose(struct admin *o, struct sim_env *e);
+/* Lets new nodes join on these vacant machines, which have a bit each. */
+void admin_replace(struct admin *o, unsigned machines);
 /* From now on the operator only removes dead nodes, and sees to it that three members are left. */
 void admin_finish(struct admin *o);
 /* Returns whether all that was asked for has happened, and each removed node is gone. */

@@ -39,6 +39,11 @@ static bool is_met(const struct orders *o, uint32_t number)
            (node->state == wish->state && (node->is_forced || !wish->is_forced));
 }
 
+static bool has_copies(const struct orders *o)
+{
+    return o->copies == 0 || o->copies == map_copies(o->roster->map);
+}
+
 bool orders_are_done(const struct orders *o)
 {
     for (uint32_t n = 1; n <= o->roster->map->node_count; n++) {
@@ -46,7 +51,7 @@ bool orders_are_done(const struct orders *o)
             return false;
         }
     }
-    return o->conn == NULL;
+    return o->conn == NULL && has_copies(o);
 }
 
 static void end(struct orders *o, uint64_t pause_us)
@@ -65,7 +70,11 @@ static void on_connected(void *owner)
     const char *word = wish->state == MAP_MEMBER ? " UNDO" : wish->is_forced ? " FORCE" : "";
     struct buf out;
     buf_init(&out, KIB);
-    buf_printf(&out, "DOUGONG %s %" PRIu32 "%s\r\n", verb, o->number, word);
+    if (o->number == 0) {
+        buf_printf(&out, "DOUGONG COPIES %" PRIu32 "\r\n", o->copies);
+    } else {
+        buf_printf(&out, "DOUGONG %s %" PRIu32 "%s\r\n", verb, o->number, word);
+    }
     world_trace(o->gateway->world,
                 "operator to %s: %.*s",
                 o->gateway->name,
@@ -135,9 +144,10 @@ void orders_tick(struct orders *o)
         end(o, 0);
     }
     uint32_t count = o->roster->map->node_count;
-    for (uint32_t i = 0; i < count && o->conn == NULL; i++) {
-        o->number = o->number % count + 1;
-        if (!is_met(o, o->number)) {
+    uint32_t first = o->copies != 0 ? 0 : 1;
+    for (uint32_t i = first; i <= count && o->conn == NULL; i++) {
+        o->number = o->number < count ? o->number + 1 : first;
+        if (o->number == 0 ? !has_copies(o) : !is_met(o, o->number)) {
             do {
                 o->gateway = n->machines[prng_below(&o->prng, n->machine_count)];
             } while (o->gateway->is_vacant);

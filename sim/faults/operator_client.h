@@ -16,11 +16,12 @@ struct orders {
     const struct roster *roster;
     struct order_wish wishes[ROSTER_NUMBERS_MAX + 1]; /* by node number */
     const struct sim_env *gateway;                    /* where an order is now, or NULL */
+    uint32_t copies;                                  /* wished for with DOUGONG COPIES; or 0 */
     /* private */
     struct prng prng;
     struct sim_conn *conn;
     struct buf input;
-    uint32_t number; /* of the node that the last order was about */
+    uint32_t number; /* of the node that the last order was about; 0 for the copies */
     uint64_t due_us; /* when to give up on this order, or to send the next */
 };
 

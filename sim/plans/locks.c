@@ -51,6 +51,8 @@ void plan_add_lock_clients(struct plan *plan, uint64_t seed, bool is_forced)
         add(plan, 0, THINK_US_MAX);
     } else if (plan->kind == PLAN_MEMBERS && seed >= MEMBERS_SEED_MIN && seed % SEED_STRIDE == 0) {
         add(plan, 4, 2 * THINK_US_MAX);
+    } else if (plan_has_outages(plan) && seed % 2 == 0) {
+        add(plan, 3, 2 * THINK_US_MAX);
     } else if (is_fit && seed >= (is_forced ? FORCED_SEED_MIN : SEED_MIN) &&
                seed % SEED_STRIDE == 0) {
         add(plan, 4, plan->faults_us / 60);

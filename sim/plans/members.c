@@ -227,6 +227,10 @@ void plan_pick_members(struct plan *plan, struct prng *p)
         pick_spread(plan, p);
         return;
     }
+    if (plan_has_outages(plan)) {
+        plan_pick_hosts(plan, p);
+        return;
+    }
     if (plan->kind == PLAN_CUTS) {
         pick_cuts(plan, p);
         return;

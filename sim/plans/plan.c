@@ -41,7 +41,7 @@ const char *plan_name(enum plan_kind kind)
         "combined", "spans",     "orders",    "stale",    "mixes",   "copies",      "streams",
         "backups",  "evictions", "znodes",    "clocks",   "members", "rejoins",     "heirs",
         "learners", "spread",    "leases",    "restarts", "joins",   "volumes",     "cuts",
-        "zones",    "splits",
+        "zones",    "hosts",     "five",      "splits",
     };
     ensure(kind < PLAN_KIND_COUNT);
     return names[kind];

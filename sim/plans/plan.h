@@ -76,6 +76,8 @@ enum plan_kind {
     PLAN_VOLUMES,  /* nodes with --auto-join lose their volumes, and get some back */
     PLAN_CUTS,     /* cuts follow each other while parts of the cluster hang */
     PLAN_ZONES,    /* some nodes are far, preferred or non-voting, and leaders must follow */
+    PLAN_HOSTS,    /* whole hosts and zones fail, and writes must resume */
+    PLAN_FIVE,     /* the same for any two nodes, with five copies */
     PLAN_SPLITS,   /* stands for another kind, with splits */
     PLAN_KIND_COUNT,
 };
@@ -142,6 +144,11 @@ static inline bool plan_is_short(const struct plan *plan)
     return plan->kind >= PLAN_WAITERS;
 }
 
+static inline bool plan_has_outages(const struct plan *plan)
+{
+    return plan->kind == PLAN_HOSTS || plan->kind == PLAN_FIVE;
+}
+
 static inline bool plan_has_slow_reads(const struct plan *plan)
 {
     return plan->nodes > 1 && plan->env.miss_per_mille > 0 && plan->env.buffer_memory == 0 &&
@@ -193,6 +200,10 @@ void plan_pick_clocks(struct plan *plan, uint64_t seed, struct prng *p);
 void plan_pick_volumes(struct plan *plan, struct prng *p);
 /* Turns a plan into PLAN_ZONES (zones.c). */
 void plan_pick_zones(struct plan *plan, uint64_t seed, struct prng *p);
+/* Is the part of plan_pick_members for PLAN_HOSTS and PLAN_FIVE (hosts.c). */
+void plan_pick_hosts(struct plan *plan, struct prng *p);
+/* Gives the other plans of some seeds five copies. It draws no number. */
+void plan_add_five_copies(struct plan *plan, uint64_t seed);
 /* Adds a cache to the other plans of some seeds. It draws no number. */
 void plan_add_cache(struct plan *plan, uint64_t seed);
 /* Makes the plan of the cluster that takes over from one that has run for old_us. */

@@ -26,7 +26,8 @@ static bool has_splits(const struct plan *plan, uint64_t seed)
         plan->kind == PLAN_ORDERS) {
         return seed % 3 != 0;
     }
-    if (plan->kind == PLAN_ZNODES || plan->kind == PLAN_MIXES || plan->kind == PLAN_STALE) {
+    if (plan->kind == PLAN_ZNODES || plan->kind == PLAN_MIXES || plan->kind == PLAN_STALE ||
+        plan_has_outages(plan)) {
         return seed % 3 == 0;
     }
     bool is_base = false;

@@ -252,6 +252,16 @@ static const struct weight at_members[] = {
     {SIM_FAULT_CLOCK_JUMP, 1, false},
 };
 
+/* These are soon over, so they do not excuse a group that stands still in the next outage. */
+static const struct weight at_hosts[] = {
+    {SIM_FAULT_KILL, 3, true},
+    {SIM_FAULT_POWER_LOSS, 3, true},
+    {SIM_FAULT_CLOCK_JUMP, 3, false},
+    {SIM_FAULT_LATE, 3, false},
+    {SIM_FAULT_BREAK, 2, false},
+    {SIM_FAULT_KILL_ALL, 1, false},
+};
+
 #define LISTS_MAX 4u
 /* clang-format off */
 #define LIST(weights) {weights, sizeof(weights) / sizeof(weights)[0]}
@@ -293,6 +303,8 @@ static const struct weight_list {
     [PLAN_CLOCKS] = {LIST(at_locks), LIST(at_clocks)},
     [PLAN_MEMBERS] = {LIST(at_members)},
     [PLAN_SPREAD] = {LIST(at_members)},
+    [PLAN_HOSTS] = {LIST(at_hosts)},
+    [PLAN_FIVE] = {LIST(at_hosts)},
 };
 
 void plan_pick_fault_weights(struct plan *plan, struct prng *p)

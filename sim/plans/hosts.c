@@ -1,0 +1,106 @@
+/* This file says where the nodes of the plans `hosts` and `five` are, and who has five copies. */
+#include "sim/plans/plan.h"
+
+#define FIVE_SEED_MIN 3000000u
+#define FIVE_SEED_MAX 3999999u
+#define MANY_GROUPS 16u
+#define MANY_GROUPS_PER_MILLE 30
+
+/* A text has one character for each machine. Those after the founders are vacant at first. */
+struct shape {
+    unsigned founders;
+    const char *hosts; /* 0: a host of its own */
+    const char *zones;
+};
+
+static const struct shape of_hosts[] = {
+    {3, "12312", NULL},
+    {3, "123123", NULL},
+    {3, "123111", NULL},
+    {3, "123414", NULL},
+    {4, "11232", NULL},
+    {5, "111234", NULL},
+    {6, "112233", NULL},
+    {6, "1122331", NULL},
+    {9, "111222333", NULL},
+    {3, "123451", "abcaba"},
+    {6, "123456", "aabbcc"},
+    {5, "112343", "aaabcb"},
+    {4, "112323", "aaabab"},
+};
+
+static const struct shape of_five[] = {
+    {5, "00000", NULL},
+    {5, "000000", NULL},
+    {6, "000000", NULL},
+    {5, "0000000", NULL},
+    {5, "112233", NULL},
+    {6, "1123452", NULL},
+    {5, "123456", "aabbcc"},
+};
+
+static void take_shape(struct plan *plan, const struct shape *shape)
+{
+    static const char *const zones[] = {"a", "b", "c"};
+    int64_t skew_ppm[SIM_NODES_MAX];
+    memcpy(skew_ppm, plan->skew_ppm, sizeof skew_ppm);
+    plan->nodes = (unsigned)strlen(shape->hosts);
+    plan_set_founders(plan, shape->founders);
+    for (unsigned i = 0; i < plan->nodes; i++) {
+        plan->hosts[i] = (unsigned)(shape->hosts[i] - '0');
+        plan->zones[i] = shape->zones != NULL ? zones[shape->zones[i] - 'a'] : NULL;
+        plan->skew_ppm[i] = skew_ppm[plan->hosts[i] != 0 ? plan->hosts[i] - 1 : i];
+    }
+}
+
+void plan_pick_hosts(struct plan *plan, struct prng *p)
+{
+    struct sim_env_options *o = &plan->env;
+    bool is_five = plan->kind == PLAN_FIVE;
+    take_shape(plan,
+               is_five ? &of_five[prng_below(p, COUNT_OF(of_five))]
+                       : &of_hosts[prng_below(p, COUNT_OF(of_hosts))]);
+    o->copies = is_five && prng_chance(p, 600) ? MAP_COPIES_MAX : 0;
+    o->groups =
+        prng_chance(p, MANY_GROUPS_PER_MILLE) ? MANY_GROUPS : (uint32_t)prng_between(p, 1, 4);
+    o->start_crash_per_mille = 0;
+    o->deliveries_max += 16;
+    plan->deals.groups = o->groups;
+    plan->has_objects = plan->deals.has_real_lists = false;
+    plan->workload.pipeliners = 0;
+    plan->workload.has_full_disks = true;
+    plan->network.slow_write_per_mille = 0;
+    plan->network.tiny_chunk_per_mille = 0;
+    plan->is_hard_start = true;
+    plan->faults_us = 0;
+    plan->faults.gap_us_max = prng_between(p, 500, 3000) * MS_US;
+    plan->admin.gap_us_max = prng_between(p, 1000, 4000) * MS_US;
+    plan->admin.nodes_min = is_five ? MAP_COPIES_MAX : MAP_COPIES_DEFAULT;
+}
+
+static bool suits_five_copies(const struct plan *plan)
+{
+    switch ((unsigned)plan->kind) {
+    case PLAN_WAITERS:
+    case PLAN_LOCKS:
+    case PLAN_COMBINED:
+    case PLAN_SPANS:
+    case PLAN_STALE:
+    case PLAN_BACKUPS:
+    case PLAN_EVICTIONS:
+    case PLAN_ZNODES:
+    case PLAN_MEMBERS:
+        return true;
+    default:
+        return !plan_is_short(plan) && plan->nodes > 1;
+    }
+}
+
+void plan_add_five_copies(struct plan *plan, uint64_t seed)
+{
+    if (seed >= FIVE_SEED_MIN && seed <= FIVE_SEED_MAX && suits_five_copies(plan)) {
+        plan->env.copies = MAP_COPIES_MAX;
+        plan->nodes = plan->admin.is_on ? PLAN_NODES_MAX : MAP_COPIES_MAX;
+        plan_set_founders(plan, MAP_COPIES_MAX);
+    }
+}
