@@ -121,7 +121,7 @@ static uint32_t best_node(const struct holders *h, uint32_t group)
     uint32_t copy = best_copy(h, group);
     uint32_t limit = copy != 0 ? domains_overlap(&h->domains, copy, seats, 0) : UINT32_MAX;
     enum space_threshold threshold =
-        copy == 0 && seats->count < PLANNER_COPIES ? SPACE_ALL : SPACE_LOW;
+        copy == 0 && seats->count < map_copies(h->balance.map) ? SPACE_ALL : SPACE_LOW;
     struct balance_choice choice = {.group = group};
     for (uint32_t n = 1; n <= h->balance.map->node_count && limit > 0; n++) {
         uint32_t overlap = domains_overlap(&h->domains, n, seats, 0);
@@ -185,11 +185,11 @@ static void relieve(struct balance *b, uint32_t node)
     uint32_t best = 0;
     for (uint32_t g = 1; g < b->map->group_count; g++) {
         if (groups[g].size_mib > groups[best].size_mib && seats_have(&b->seats[g], node) &&
-            (b->seats[g].count > PLANNER_COPIES || best_taker(b, g, node) != 0)) {
+            (b->seats[g].count > map_copies(b->map) || best_taker(b, g, node) != 0)) {
             best = g;
         }
     }
-    if (best != 0 && b->seats[best].count > PLANNER_COPIES) {
+    if (best != 0 && b->seats[best].count > map_copies(b->map)) {
         balance_drop(b, best, node);
     } else if (best != 0) {
         balance_move(b, best, node, best_taker(b, best, node));
@@ -246,7 +246,7 @@ void holders_plan(struct holders *h, const struct map *map, const uint64_t *load
             relieve(b, n);
         }
     }
-    if (planner_copies(map, 1) != PLANNER_COPIES) {
+    if (map->group_count == 2) {
         return; /* A single group cannot be shared out. */
     }
     balance_rearrange(b);

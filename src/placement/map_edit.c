@@ -136,6 +136,18 @@ enum status map_undrain(struct map *map, uint32_t number, struct error *error)
     return s;
 }
 
+static enum status refuse_removal(const struct map *map, uint32_t number, struct error *error)
+{
+    return error_set(error,
+                     STATUS_INVALID,
+                     "without node %" PRIu32 " %s; join another node first, or say --force%s",
+                     number,
+                     count_others(map, number) < PLANNER_COPIES
+                         ? "there would be two copies, and both would be needed"
+                         : "the groups could not have the five voters that were asked for",
+                     voting_hint(map));
+}
+
 /* A node that has no vote anywhere, such as one that died while it joined, goes without force. */
 enum status map_remove(struct map *map, uint32_t number, bool is_forced, struct error *error)
 {
@@ -147,15 +159,10 @@ enum status map_remove(struct map *map, uint32_t number, bool is_forced, struct 
     if (node->state == MAP_REMOVING && !is_forced) {
         return STATUS_OK;
     }
-    bool is_short = count_others(map, number) < PLANNER_COPIES;
+    bool is_short = count_others(map, number) < map_copies(map);
     s = check_forced(map, number, error);
     if (s == STATUS_OK && is_short && !is_forced && map_has_vote(map, number)) {
-        s = error_set(error,
-                      STATUS_INVALID,
-                      "without node %" PRIu32 " there would be two copies, and both would be "
-                      "needed; join another node first, or say --force%s",
-                      number,
-                      voting_hint(map));
+        s = refuse_removal(map, number, error);
     }
     if (s == STATUS_OK) {
         node->state = MAP_REMOVING;

@@ -67,7 +67,8 @@ static const char *purpose_of(const struct domains *d, const struct move *m)
         }
     }
     if (all.count <= planner_copies(d->map, m->group) &&
-        (m->action == MOVE_COPY || map_count_voters(group) != PLANNER_COPIES || m->group == 0)) {
+        (m->action == MOVE_COPY || map_count_voters(group) != map_copies(d->map) ||
+         m->group == 0)) {
         return "the group has too few";
     }
     if (map_is_preferred(d->map, m->node) && domains_lack_preferred(d, &all, m->node)) {
@@ -241,5 +242,5 @@ bool moves_is_arriving(const struct map *map, uint32_t group, uint32_t number)
 
 bool moves_is_urgent(const struct map *map, uint32_t group)
 {
-    return count_sound_voters(map, group) < PLANNER_COPIES;
+    return count_sound_voters(map, group) < map_copies(map);
 }

@@ -31,7 +31,7 @@ bool moves_are_done(const struct map *map);
 bool moves_await_splits(const struct map *map);
 /* Returns true if the node's replica of this data group is new, and can be filled. */
 bool moves_is_arriving(const struct map *map, uint32_t group, uint32_t number);
-/* Returns true if the group would lose its majority with one more node. */
+/* Returns true if the group survives fewer failures than it should. */
 bool moves_is_urgent(const struct map *map, uint32_t group);
 /* Changes a copy of the map to what it will be when all moves have ended. */
 void moves_foresee(struct map *map);

@@ -15,14 +15,17 @@ static const struct map_node *node_of(const struct planner *p, const struct map_
 
 uint32_t planner_copies(const struct map *map, uint32_t group)
 {
-    return group == 0 || map->group_count == 2 ? PLANNER_COPIES_WIDE : PLANNER_COPIES;
+    return group == 0 || map->group_count == 2 ? PLANNER_COPIES_WIDE : map_copies(map);
 }
 
-/* Four voters survive no more failures than three, and wait for one more disk. */
+/*
+ * Four voters survive no more failures than three, and wait for one more disk. That is worth it
+ * only to an operator who has asked for five copies: any two disks may then be lost.
+ */
 static uint32_t voters_wanted(const struct planner *p, uint32_t group)
 {
     bool is_wide = group == 0 && p->holders.up_count >= PLANNER_COPIES_WIDE;
-    return is_wide ? PLANNER_COPIES_WIDE : PLANNER_COPIES;
+    return is_wide ? PLANNER_COPIES_WIDE : map_copies(p->map);
 }
 
 /* Those that may vote come first, so they get what room the row has. */

@@ -7,7 +7,7 @@
 
 #include "placement/map.h"
 
-/* A group has this many copies and voters, unless there are fewer nodes. */
+/* A group is founded with this many voters, which is the fewest that survive a failure. */
 #define PLANNER_COPIES 3u
 /* The metadata group has this many copies, and so has a data group that is the only one. */
 #define PLANNER_COPIES_WIDE 5u

@@ -146,8 +146,10 @@ bool splits_are_ruled_out(const struct map *map, char out_text[SPLITS_TEXT_BYTES
         SAY(out_text, "none: node %" PRIu32 " has --split off", unwilling);
     } else if (map->has_chosen_groups && node_with(map, MAP_SPLITTING_ON) == 0) {
         SAY(out_text, "none: founded with --groups, and no node has --split on");
-    } else if (count_wanted(map) <= PLANNER_COPIES) {
-        SAY(out_text, "none: up to three nodes each hold all data");
+    } else if (count_wanted(map) <= map_copies(map)) {
+        SAY(out_text,
+            "none: up to %s nodes each hold all data",
+            map_copies(map) == MAP_COPIES_MAX ? "five" : "three");
     } else {
         return false;
     }
@@ -264,7 +266,7 @@ static bool is_too_dear(const struct decision *d, char out_text[SPLITS_TEXT_BYTE
     double reads = crossing_share(d, TRAFFIC_PIPELINED_READS);
     double dearer = crossing + writes + reads;
     double hottest = hottest_share(d->facts->traffic);
-    double held = (double)PLANNER_COPIES / d->nodes;
+    double held = (double)map_copies(d->map) / d->nodes;
     double kept = MAX(hottest, held);
     double price = PRICE_OF_GROUPS * (1 + (PRICE_OF_CROSSING - 1) * crossing) +
                    (PRICE_OF_PIPELINED_WRITES - PRICE_OF_GROUPS) * writes +

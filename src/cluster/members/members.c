@@ -45,13 +45,18 @@ static enum map_role role_of(const struct engine_config *config, uint64_t id)
     return MAP_NONE;
 }
 
+struct members_limits node_members_limits(const struct map *map, uint32_t group)
+{
+    return (struct members_limits){.voters_min = map_is_forced(map, group) ? 0 : map_copies(map)};
+}
+
 /*
  * No voter gives way to a replica whose id is not even known yet (MOVE-9). Nor does it if the
  * planner, which learns roles late, has let it go for one that was then lost.
  */
 bool node_members_wished(const struct engine_config *now,
                          const struct map_group *row,
-                         bool is_forced,
+                         struct members_limits limits,
                          const struct node_fact *facts,
                          struct members_wish *out_wish)
 {
@@ -66,7 +71,7 @@ bool node_members_wished(const struct engine_config *now,
     if (lacks_voter) {
         reached("node: a node is no member, and was not heard yet");
     }
-    lacks_voter = lacks_voter || (voters < PLANNER_COPIES && !is_forced);
+    lacks_voter = lacks_voter || voters < limits.voters_min;
     bool differs = false;
     *out_wish = (struct members_wish){0};
     for (enum map_role role = MAP_VOTER; role > MAP_NONE; role--) {

@@ -6,14 +6,20 @@
 #include "consensus/replica.h"
 #include "placement/map.h"
 
+/* The rest of the map says this about how a group may get to the wishes in its row. */
+struct members_limits {
+    uint32_t voters_min; /* No voter goes while fewer than so many are wished. */
+};
+
+struct members_limits node_members_limits(const struct map *map, uint32_t group);
 /*
  * Computes the desired replica ids, each with the higher of the replica epoch in facts[node - 1]
  * and the one in the configuration. A node that has not reported yet is not added. Returns false if
- * the configuration is as desired. is_forced is the result of map_is_forced.
+ * the configuration is as desired.
  */
 bool node_members_wished(const struct engine_config *now,
                          const struct map_group *row,
-                         bool is_forced,
+                         struct members_limits limits,
                          const struct node_fact *facts,
                          struct members_wish *out_wish);
 /* Returns true if the configuration has a replica that only a later map than this one has placed.

@@ -156,7 +156,11 @@ void cluster_update_members(struct cluster *c)
         struct members_wish wish;
         if (r != NULL && replica_settled_config(r, &now) &&
             !node_members_are_newer(&now, c->map->epoch) &&
-            node_members_wished(&now, &c->map->groups[g], map_is_forced(c->map, g), facts, &wish) &&
+            node_members_wished(&now,
+                                &c->map->groups[g],
+                                node_members_limits(c->map, g),
+                                facts,
+                                &wish) &&
             replica_set_members(r, &wish) == MEMBERS_BLOCKED) {
             warn_once(c, g);
         }

@@ -8,7 +8,7 @@
 #include "placement/map_world.h"
 
 #define GROUPS_MAX 4u
-#define NODES_MAX 16u
+#define NODES_MAX 20u
 #define SEEDS sample_or_all(100u, 1500u)
 #define ROUNDS_MAX 60u
 
@@ -77,8 +77,9 @@ static void check_change(struct group *g, const struct engine_config *next)
 {
     unsigned voters = voters_of(next);
     CHECK(engine_config_is_valid(next) && engine_config_is_one_change(&g->config, next));
+    uint32_t copies = map_copies(g->world->map);
     /* MOVE-6, MOVE-9 */
-    CHECK(voters >= voters_of(&g->config) || voters >= (g->world->may_have_two ? 2 : 3));
+    CHECK(voters >= voters_of(&g->config) || voters >= (g->world->may_have_two ? 2 : copies));
     if (next->count > g->config.count) {
         uint64_t id = next->members[next->count - 1].id;
         CHECK(id > g->id_last[replica_node(id)]); /* MOVE-1 */
@@ -93,7 +94,7 @@ static bool step(struct world *w, uint32_t number)
     struct engine_config next;
     if (!elect(g, true) || !node_members_wished(&g->config,
                                                 &w->map->groups[number],
-                                                map_is_forced(w->map, number),
+                                                node_members_limits(w->map, number),
                                                 w->facts,
                                                 &wish)) {
         return false;
@@ -191,10 +192,10 @@ static void random_event(struct world *w)
 {
     struct error error;
     uint32_t node = 1 + draw(w, w->map->node_count);
-    uint32_t kind = draw(w, 10);
+    uint32_t kind = draw(w, 11);
     bool is_forced = draw(w, 8) == 0;
     enum status s = STATUS_OK;
-    if (kind < 2 && w->map->node_count + PLANNER_COPIES < NODES_MAX) {
+    if (kind < 2 && w->map->node_count + MAP_COPIES_MAX < NODES_MAX) {
         add_node(w);
     } else if (kind == 2) {
         s = map_drain(w->map, node, is_forced, &error);
@@ -202,6 +203,8 @@ static void random_event(struct world *w)
         s = map_undrain(w->map, node, &error);
     } else if (kind == 4) {
         s = map_remove(w->map, node, is_forced, &error);
+    } else if (kind == 10) {
+        w->map->copies = draw(w, 2) == 0 ? MAP_COPIES_DEFAULT : MAP_COPIES_MAX;
     } else {
         set_health(w, node, kind < 8 ? MAP_UP : kind == 8 ? MAP_DOWN : MAP_OUT);
     }
@@ -225,7 +228,7 @@ static void repair(struct world *w)
             set_health(w, replica_node(g->config.members[i].id), MAP_UP);
         }
     }
-    for (; members < PLANNER_COPIES; members++) {
+    for (; members < map_copies(w->map); members++) {
         add_node(w);
     }
 }
@@ -243,8 +246,9 @@ static void check_healed(const struct world *w)
         const struct group *group = &w->groups[g];
         uint32_t wide = members < 5 ? members : 5;
         CHECK(node_members_are_placed(&group->config, &w->map->groups[g], group->leader));
-        CHECK_EQ(group->config.count, g == 0 || w->map->group_count == 2 ? wide : 3);
-        CHECK_EQ(voters_of(&group->config), g == 0 && members >= 5 ? 5 : 3);
+        CHECK_EQ(group->config.count,
+                 g == 0 || w->map->group_count == 2 ? wide : map_copies(w->map));
+        CHECK_EQ(voters_of(&group->config), g == 0 && members >= 5 ? 5 : map_copies(w->map));
     }
 }
 

@@ -2,6 +2,8 @@
 #include "fake_env.h"
 #include "harness.h"
 
+static const struct members_limits three = {.voters_min = 3};
+
 static struct engine_config config_of(unsigned count, const struct engine_member *members)
 {
     struct engine_config config = {.index = 9, .count = count};
@@ -38,7 +40,7 @@ TEST(nothing_to_do)
     /* Node 4 holds none of this group. */
     struct node_fact facts[] = {heard(0), heard(0), heard(0), heard(9)};
     struct members_wish wish;
-    CHECK_EQ(node_members_wished(&now, &founded, false, facts, &wish), false);
+    CHECK_EQ(node_members_wished(&now, &founded, three, facts, &wish), false);
     CHECK_EQ(wish.count, 3u);
     CHECK_EQ(wish.ids[0], 2u);
     CHECK_EQ(wish.ids[1], 3u);
@@ -61,7 +63,7 @@ TEST(another_life)
     for (size_t i = 0; i < sizeof counts / sizeof counts[0]; i++) {
         struct engine_config now = config_of(counts[i], steps[i]);
         bool differs = i + 1 < sizeof counts / sizeof counts[0];
-        CHECK_EQ(node_members_wished(&now, &founded, false, facts, &wish), differs);
+        CHECK_EQ(node_members_wished(&now, &founded, three, facts, &wish), differs);
         CHECK_EQ(wish.count, 3u);
         CHECK_EQ(wish.ids[0], 2u);
         CHECK_EQ(wish.ids[1], 2u << 16 | 3u);
@@ -79,11 +81,11 @@ TEST(older_life_is_never_wished)
     struct engine_config now = config_of(4, members);
     struct members_wish wish;
     struct node_fact none[] = {unheard, unheard, unheard};
-    CHECK_EQ(node_members_wished(&now, &founded, false, none, &wish), true);
+    CHECK_EQ(node_members_wished(&now, &founded, three, none, &wish), true);
     CHECK_EQ(wish.count, 3u);
     CHECK_EQ(wish.ids[1], 2u << 16 | 3u);
     struct node_fact older[] = {unheard, unheard, heard(1)};
-    CHECK_EQ(node_members_wished(&now, &founded, false, older, &wish), true);
+    CHECK_EQ(node_members_wished(&now, &founded, three, older, &wish), true);
     CHECK_EQ(wish.count, 3u);
     CHECK_EQ(wish.ids[1], 2u << 16 | 3u);
 }
@@ -95,12 +97,12 @@ TEST(no_life_is_made_up)
     struct engine_config now = config_of(2, members);
     struct members_wish wish;
     struct node_fact facts[] = {heard(0), unheard, unheard};
-    CHECK_EQ(node_members_wished(&now, &founded, false, facts, &wish), false);
+    CHECK_EQ(node_members_wished(&now, &founded, three, facts, &wish), false);
     CHECK_EQ(wish.count, 2u);
     CHECK_EQ(wish.ids[0], 2u); /* A member that has not reported stays a member. */
     CHECK_EQ(wish.ids[1], 1u);
     facts[2] = heard(2);
-    CHECK_EQ(node_members_wished(&now, &founded, false, facts, &wish), true);
+    CHECK_EQ(node_members_wished(&now, &founded, three, facts, &wish), true);
     CHECK_EQ(wish.count, 3u);
     CHECK_EQ(wish.ids[1], 2u << 16 | 3u);
 }
@@ -124,10 +126,10 @@ TEST(no_voter_gives_way_to_a_node_that_was_not_heard)
     struct engine_config now = {9, 3, {{1, true}, {2, true}, {3, true}}};
     struct node_fact facts[] = {heard(0), heard(0), heard(0), unheard};
     struct members_wish wish;
-    CHECK(!node_members_wished(&now, &moving, false, facts, &wish));
+    CHECK(!node_members_wished(&now, &moving, three, facts, &wish));
     CHECK_EQ(wish.voters, 3);
     facts[3] = heard(0);
-    CHECK(node_members_wished(&now, &moving, false, facts, &wish));
+    CHECK(node_members_wished(&now, &moving, three, facts, &wish));
     CHECK(wish.count == 4 && wish.voters == 3);
     CHECK_EQ(wish.ids[2], 0x700000004);
     CHECK_EQ(wish.ids[3], 3);

@@ -264,6 +264,31 @@ TEST(a_hot_node_exchanges_a_busy_group_for_a_quiet_one)
     map_destroy(map);
 }
 
+TEST(three_copies_become_five_and_three_again)
+{
+    struct error error;
+    struct map *map = founded(4, 20);
+    map->copies = 5;
+    check_plan(map, "2v 3v 4v 1n>v");
+    CHECK_EQ(join(map), 5);
+    settle(map);
+    CHECK_EQ(map_remove(map, 5, false, &error), STATUS_INVALID);
+    map_node(map, 1)->health = MAP_OUT;
+    map_node(map, 2)->health = MAP_DOWN;
+    CHECK(!planner_run(map));
+    map_node(map, 1)->health = map_node(map, 2)->health = MAP_UP;
+    uint32_t epoch = map->epoch;
+    map->copies = 3;
+    settle(map);
+    for (uint32_t n = 1; n <= 5; n++) {
+        CHECK_EQ(held_by(map, n), 12);
+    }
+    for (const struct map_group *g = map->groups + 1; g <= map->groups + 20; g++) {
+        CHECK(map_count_voters(g) == 3 && g->replicas[2].placed <= epoch);
+    }
+    map_destroy(map);
+}
+
 TEST(a_full_row_takes_no_more)
 {
     struct map *map = founded(MAP_REPLICAS_MAX + 1, 2);
