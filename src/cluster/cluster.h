@@ -514,6 +514,8 @@ void cluster_outages_note_leader(struct cluster *c, uint32_t group, uint32_t lea
 bool cluster_misses(const struct cluster *c, uint32_t number);
 /* Returns the number of groups of which this node has not heard a majority for a while. */
 uint32_t cluster_groups_lost(const struct cluster *c);
+/* Returns how many more nodes may fail, whichever they are, as far as this node can tell. */
+uint32_t cluster_failures_tolerated(const struct cluster *c);
 
 /* serving.c: to which nodes clients may be sent. */
 /* Returns true if this node reaches no majority of most groups. */

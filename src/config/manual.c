@@ -105,6 +105,11 @@ static const struct outcome remove_outcomes[] = {
     {NULL, NULL},
 };
 
+static const struct outcome copies_outcomes[] = {
+    {"1", "The order was refused or replaced, or it stands and waits for nodes or for space."},
+    {NULL, NULL},
+};
+
 static const struct outcome lock_outcomes[] = {
     {"any", "The command has ended by itself with that status. After signal n it is 128 + n."},
     {"1", "The lock was not granted within --wait."},
@@ -221,6 +226,17 @@ static const struct verb verbs[] = {
                  "for that. The node stops by itself.\n",
         .options = options_remove_table,
         .outcomes = remove_outcomes,
+    },
+    {
+        .name = "copies",
+        .usage = " [3|5] [options]",
+        .summary = "shows or changes the number of copies",
+        .about =
+            "gives each group three or five voters, and waits until they have them. With five,\n"
+            "any two nodes may fail. The cluster serves meanwhile. Without a number it shows\n"
+            "the setting.\n",
+        .options = options_copies_table,
+        .outcomes = copies_outcomes,
     },
     {
         .name = "prefer",

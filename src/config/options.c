@@ -176,6 +176,25 @@ static enum status check_auto_join(const struct options *o, struct error *error)
         "--auto-join needs either --cluster with three founders or more, or --join");
 }
 
+/* A text that is NULL leaves the number as it is. */
+static enum status read_copies(const char *name,
+                               const char *text,
+                               uint32_t *out_copies,
+                               struct error *error)
+{
+    if (text == NULL) {
+        return STATUS_OK;
+    }
+    if (strcmp(text, "3") != 0 && strcmp(text, "5") != 0) {
+        return options_refuse(error,
+                              "%s %s: give 3 to survive one failure, or 5 to survive two",
+                              name,
+                              text);
+    }
+    *out_copies = (uint32_t)(text[0] - '0');
+    return STATUS_OK;
+}
+
 static enum status check_store(const struct options *o, struct error *error)
 {
     if (strcmp(o->store, OPTIONS_STORE_ROCKS) == 0 || strcmp(o->store, OPTIONS_STORE_MEM) == 0) {
@@ -307,6 +326,9 @@ enum status options_settle(struct options *o, struct error *error)
         s = check_store(o, error);
     }
     if (s == STATUS_OK) {
+        s = read_copies("--copies", o->copies, &o->node.copies, error);
+    }
+    if (s == STATUS_OK) {
         s = check_auto_join(o, error);
     }
     if (s == STATUS_OK) {
@@ -404,7 +426,15 @@ enum status options_parse_local(struct command_line *line, struct options_local 
     if (o->has_zookeeper && o->zookeeper_port == 0) {
         o->zookeeper_port = OPTIONS_ZOOKEEPER_PORT;
     }
-    return check_local_ports(o, &line->error);
+    uint32_t copies = 0;
+    s = read_copies("--copies", o->copies, &copies, &line->error);
+    if (copies > o->nodes) {
+        return options_refuse(&line->error,
+                              "--copies %s needs --nodes %s or more",
+                              o->copies,
+                              o->copies);
+    }
+    return s == STATUS_OK ? check_local_ports(o, &line->error) : s;
 }
 
 enum status options_parse_cert(struct command_line *line, struct options_cert *o)
@@ -458,6 +488,20 @@ enum status options_parse_order(struct command_line *line, bool is_removal, stru
     if (s == STATUS_OK && o->is_forced && o->is_undone) {
         s = options_refuse(&line->error, "--undo needs no --force");
     }
+    return s == STATUS_OK ? options_settle_access(&o->access, &line->error) : s;
+}
+
+enum status options_parse_copies(struct command_line *line, struct options_copies *o)
+{
+    *o = (struct options_copies){0};
+    struct parser p = {
+        .table = options_copies_table,
+        .to = o,
+        .out_word = &o->text,
+        .one_only = "give one number, 3 or 5",
+    };
+    enum status s = parser_run(&p, line);
+    s = s == STATUS_OK ? read_copies("copies", o->text, &o->copies, &line->error) : s;
     return s == STATUS_OK ? options_settle_access(&o->access, &line->error) : s;
 }
 

@@ -87,8 +87,9 @@ struct options {
     uint64_t maxmemory; /* bytes; 0 for no limit */
     const char *maxmemory_policy;
     const char *maxmemory_databases;
-    uint32_t port;     /* --port as given, or OPTIONS_PORT_NOT_GIVEN; it is applied to `listen` */
-    uint32_t tls_port; /* 0 for none */
+    const char *copies; /* the text of node.copies, or NULL */
+    uint32_t port;      /* --port as given, or OPTIONS_PORT_NOT_GIVEN; it is applied to `listen` */
+    uint32_t tls_port;  /* 0 for none */
     struct address_list listen_tls; /* the hosts of `listen` with tls_port */
     struct tls_settings tls;
     bool insecure;
@@ -129,7 +130,8 @@ struct options_local {
     uint32_t cluster_clients_port; /* likewise; 0 for none */
     uint32_t zookeeper_port;       /* likewise */
     bool has_zookeeper;
-    uint32_t groups; /* 0 if not given */
+    const char *copies; /* NULL if not given */
+    uint32_t groups;    /* 0 if not given */
 };
 
 /* These are the values of an option that may be repeated. */
@@ -183,6 +185,14 @@ struct options_prefer {
     struct options_access access;
     const char *zone; /* NULL with --undo */
     bool is_undone;
+};
+
+/* `dougong copies [3|5]` */
+struct options_copies {
+    struct options_access access;
+    const char *text; /* NULL only shows them. */
+    uint32_t copies;  /* what the text says, or 0 */
+    bool is_detached;
 };
 
 /* `dougong split [GROUP]` */
@@ -246,6 +256,7 @@ MUST_CHECK enum status options_parse_order(struct command_line *line,
                                            bool is_removal,
                                            struct options_order *o);
 MUST_CHECK enum status options_parse_prefer(struct command_line *line, struct options_prefer *o);
+MUST_CHECK enum status options_parse_copies(struct command_line *line, struct options_copies *o);
 MUST_CHECK enum status options_parse_split(struct command_line *line, struct options_split *o);
 MUST_CHECK enum status options_parse_ring(struct command_line *line, struct options_ring *o);
 /* It lowers line->count to the arguments before `--`. */

@@ -114,6 +114,11 @@ const struct option options_server_table[] = {
      .topic = OPTION_TOPIC_PLACEMENT,
      .help = "the machine of this node. Copies of a key avoid sharing one. Default: the host\n"
              "of its peer address."},
+    {"--copies", "N", OPTION_TEXT, offsetof(struct options, copies),
+     .topic = OPTION_TOPIC_PLACEMENT,
+     .help = "voters of each group: 3, or 5 so that any two nodes may fail. It changes the\n"
+             "cluster's setting when it differs from this node's last start. Default: what the\n"
+             "cluster has, which is 3 at first."},
     {"--weight", "W", OPTION_NUMBER, offsetof(struct options, node.weight),
      .min = 1, .max = LIMIT_WEIGHT, .fallback = "1",
      .topic = OPTION_TOPIC_PLACEMENT,
@@ -121,7 +126,7 @@ const struct option options_server_table[] = {
     {"--non-voting", NULL, OPTION_FLAG, offsetof(struct options, node.is_non_voting),
      .topic = OPTION_TOPIC_PLACEMENT,
      .help = "hold copies for reads, but never vote or lead, so that no write waits for this\n"
-             "node. A node that has votes gives them up once three others can vote."},
+             "node. A node that has votes gives them up once enough others can vote."},
     {"--sentinel-masters", "NAME,...", OPTION_TEXT, offsetof(struct options, node.sentinel_masters),
      .topic = OPTION_TOPIC_CLIENTS,
      .help = "the names that SENTINEL MASTERS lists, in which redis-py looks for its own. Other\n"
@@ -400,6 +405,8 @@ const struct option options_local_table[] = {
     {"--groups", "G", OPTION_NUMBER, offsetof(struct options_local, groups),
      .min = 1, .max = LIMIT_GROUPS,
      .help = "how many groups share the keys, as for `dougong server`"},
+    {"--copies", "N", OPTION_TEXT, offsetof(struct options_local, copies),
+     .help = "voters of each group, as for `dougong server`. 5 needs --nodes 5 or more."},
     {.name = NULL},
 };
 
@@ -472,6 +479,13 @@ const struct option options_prefer_table[] = {
     CONNECT_OPTIONS(options_prefer),
     {"--undo", NULL, OPTION_FLAG, offsetof(struct options_prefer, is_undone),
      .help = "prefer no zone, so that distances alone decide."},
+    {.name = NULL},
+};
+
+const struct option options_copies_table[] = {
+    CONNECT_OPTIONS(options_copies),
+    {"--no-wait", NULL, OPTION_FLAG, offsetof(struct options_copies, is_detached),
+     .help = no_wait_help},
     {.name = NULL},
 };
 

@@ -53,7 +53,7 @@
 #define KILL_LIMIT_MS 5000u
 #define STOP_POLL_MS 100u
 #define LAST_LINE_BYTES 1024
-#define ARGV_WORDS 22 /* a node's program name, verb and options */
+#define ARGV_WORDS 24 /* a node's program name, verb and options */
 
 struct local_node {
     uint32_t number;
@@ -152,6 +152,9 @@ static _Noreturn void become_node(const struct local *l, const struct local_node
     }
     if (l->options.groups > 0) {
         add_option(&argv, "--groups", l->groups);
+    }
+    if (l->options.copies != NULL) {
+        add_option(&argv, "--copies", l->options.copies);
     }
     if (n->http[0] != '\0') {
         add_option(&argv, "--http", n->http);

@@ -275,6 +275,7 @@ static const struct {
     {"ring", ring_run},
     {"split", split_run},
     {"prefer", prefer_run},
+    {"copies", copies_run},
     {"backup", backup_run},
     {"drain", order_run},
     {"remove", order_run},

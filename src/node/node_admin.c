@@ -20,6 +20,12 @@ static uint32_t acknowledged_replicas(void *owner)
     return fewest / 2;
 }
 
+static uint32_t copies(void *owner)
+{
+    const struct node *node = owner;
+    return map_copies(node->cluster.map);
+}
+
 uint64_t node_applied_entries(void *owner)
 {
     const struct node *node = owner;
@@ -80,6 +86,7 @@ void node_admin_init(struct node *node)
         .log_level = node->options.config.log_level,
         .wall_us = wall_us,
         .acknowledged_replicas = acknowledged_replicas,
+        .copies = copies,
         .applied_entries = node_applied_entries,
         .reset_stats = reset_stats,
         .stop = node_want_stop,

@@ -37,7 +37,10 @@ uint32_t map_join(struct map *map, const struct map_profile *profile)
         tenancy = map_node(map, number)->tenancy + 1;
         ensure(map_node(map, number)->state == MAP_GONE && tenancy <= MAP_TENANCY_MAX);
     }
-    *map_node(map, number) = (struct map_node){.tenancy = tenancy};
+    *map_node(map, number) = (struct map_node){
+        .tenancy = tenancy,
+        .copies_option = map->copies != 0 ? MAP_OPTION_UNTOLD : MAP_OPTION_NONE,
+    };
     for (uint32_t n = 1; n <= map->node_count; n++) {
         if (map_has_node(map, n) && strcmp(map_node(map, n)->profile.peer, profile->peer) == 0) {
             map_set_word(map_node(map, n)->profile.peer, "");

@@ -13,6 +13,7 @@ placement_lib = static_library(
         'non_voters.c',
         'planner.c',
         'ranks.c',
+        'redundancy.c',
         'space.c',
         'splits.c',
         'words.c',

@@ -4,6 +4,7 @@ verbs_lib = static_library(
     files(
         'backup.c',
         'cert.c',
+        'copies.c',
         'doctor.c',
         'export.c',
         'files/descriptor.c',

@@ -16,6 +16,7 @@ int query_run(struct command_line *line); /* status, nodes and the others of que
 int rebuild_run(struct command_line *line);
 int restore_run(struct command_line *line);
 int ring_run(struct command_line *line);
+int copies_run(struct command_line *line);
 int prefer_run(struct command_line *line);
 int split_run(struct command_line *line);
 

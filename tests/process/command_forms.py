@@ -68,6 +68,7 @@ FORMS = {
     "dougong|znodes": "N x",
     "dougong|drain": "99",
     "dougong|remove": "99",
+    "dougong|copies": "4",
     "dougong|prefer": "NONE",
     "dougong|split": "99",
     "eval": "return 2 K K",

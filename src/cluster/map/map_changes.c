@@ -17,6 +17,8 @@
  * the metadata's leader, which proposes them together (MOVE-12). In a large cluster, so do the
  * members that are asked to admit a node.
  */
+#include <inttypes.h>
+
 #include "base/assert.h"
 #include "base/mem.h"
 #include "cluster/internal.h"
@@ -24,6 +26,7 @@
 #include "cluster/members/members.h"
 #include "placement/map_edit.h"
 #include "placement/planner.h"
+#include "placement/redundancy.h"
 #include "placement/space.h"
 
 /* A proposer that has lost more often in a row waits, up to twice as long each time. */
@@ -87,6 +90,26 @@ static void report_options(struct cluster *c)
     if (!c->map->has_chosen_groups &&
         (c->options.groups != 0 || !bootstrap_has_default_groups(&c->identity))) {
         draft(c)->has_chosen_groups = true;
+    }
+}
+
+static void report_copies(struct cluster *c)
+{
+    uint32_t self = c->identity.number;
+    uint32_t copies = c->options.copies;
+    if (c->level < LEVEL_HOSTS || redundancy_has_option(c->map, self, copies)) {
+        return;
+    }
+    struct error error;
+    const struct map_node *own = map_node(c->map, self);
+    bool is_new =
+        own->profile.client[0] == '\0' || c->identity.start_number <= map_start_floor(own) + 1;
+    if (redundancy_take_option(draft(c), self, copies, is_new, &error) != STATUS_OK) {
+        env_log(c->env,
+                ENV_LEVEL_WARNING,
+                "--copies %" PRIu32 " is not in force: %s; see `dougong copies`",
+                copies,
+                error.text);
     }
 }
 
@@ -405,6 +428,7 @@ static void run(struct cluster *c)
         k->draft = k->has_ticked ? cluster_replace_displaced(c) : NULL;
         report_nodes(c);
         report_options(c);
+        report_copies(c);
         report_roles(c);
         report_split(c);
     }

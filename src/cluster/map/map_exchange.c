@@ -144,6 +144,9 @@ void cluster_map_adopt(struct cluster *c, struct map *map)
     for (uint32_t n = 1; n <= map->node_count; n++) {
         note_node(c, old, n);
     }
+    if (map_copies(map) != map_copies(old)) {
+        env_log(c->env, ENV_LEVEL_INFO, "copies_changed copies=%" PRIu32, map_copies(map));
+    }
     /* A row may have changed and changed back in maps that this node has missed (MOVE-11). */
     bool has_missed = map->epoch > old->epoch + 1;
     for (uint32_t g = 0; g <= map->group_count && g <= c->slots->group_max; g++) {

@@ -62,6 +62,17 @@ static bool is_silent(const struct cluster *c, uint32_t number)
     return map_has_node(c->map, number) && c->presences[number - 1].silent_ms >= NODE_PRESENT_MS;
 }
 
+uint32_t cluster_failures_tolerated(const struct cluster *c)
+{
+    uint32_t fewest = UINT32_MAX;
+    for (uint32_t g = 0; g < c->map->group_count; g++) {
+        uint32_t majority = map_count_voters(&c->map->groups[g]) / 2 + 1;
+        uint32_t present = cluster_count_voters(c, g, cluster_reaches);
+        fewest = MIN(fewest, present > majority ? present - majority : 0);
+    }
+    return fewest;
+}
+
 bool cluster_lacks_majority(const struct cluster *c, uint32_t group)
 {
     uint32_t silent = cluster_count_voters(c, group, is_silent);

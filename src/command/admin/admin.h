@@ -32,6 +32,8 @@ struct command_admin {
      * Returns how many replicas besides the leader are sure to have an acknowledged write (WAIT).
      */
     uint32_t (*acknowledged_replicas)(void *owner);
+    /* Returns how many voters each group is to have. It is NULL before there is a node. */
+    uint32_t (*copies)(void *owner);
     /* Returns the entries applied on this node over all groups (INFO's master_repl_offset). */
     uint64_t (*applied_entries)(void *owner);
     /* Returns how many clients the limit of open files allows. It may be NULL. */

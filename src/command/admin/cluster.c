@@ -93,6 +93,8 @@ static const char *const help_lines[] = {
     "    Move the node's replicas and leaderships away. FORCE accepts two copies.",
     "REMOVE <node> [FORCE]",
     "    Drain the node, and then take it out of the cluster for good.",
+    "COPIES 3|5",
+    "    Give each group so many voters. With five, any two nodes may fail.",
     "SPLIT [<group>]",
     "    Plan to give half of the group, or of the largest one, to a new group.",
     "BACKUP BEGIN|END|DONE <id>",
@@ -248,6 +250,18 @@ static const struct command dougong_subcommands[] = {
                   3,
                   "<ZONE name | NONE>",
                   "Names the zone whose nodes should lead all groups"),
+    {
+        .name = "copies",
+        SUBCOMMAND,
+        .handler = command_reply_prepared,
+        .preparation = PREPARE_COPIES,
+        .level = LEVEL_HOSTS,
+        .arity = 3,
+        .syntax = "count:int",
+        .flags = COMMAND_PREPARED | COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI,
+        .complexity = "O(N) where N is the number of groups",
+        .summary = "Gives each group three or five voters",
+    },
     DOUGONG_ORDER("split",
                   PREPARE_SPLIT,
                   LEVEL_SPLITS,
@@ -481,7 +495,7 @@ static void write_nodes(struct buf *reply, const char *name, const struct cluste
 
 void cluster_write_status(struct buf *reply, int resp, const struct cluster_status *status)
 {
-    resp_write_map(reply, resp, 21);
+    resp_write_map(reply, resp, 23);
     resp_field_text(reply, "cluster_id", status->cluster_id);
     write_number(reply, "node", status->node);
     write_number(reply, "nodes", status->node_count);
@@ -503,6 +517,8 @@ void cluster_write_status(struct buf *reply, int resp, const struct cluster_stat
     write_number(reply, "lock_delay_ms", status->blocks.lock_delay_ms);
     write_number(reply, "paused_ms", status->blocks.paused_ms);
     write_number(reply, "script_age_ms", status->blocks.script_age_ms);
+    write_number(reply, "copies", status->copies);
+    write_number(reply, "failures_tolerated", status->failures_tolerated);
 }
 
 void cluster_write_node(struct buf *reply, int resp, const struct cluster_node *node)

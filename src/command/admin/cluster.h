@@ -55,6 +55,8 @@ struct cluster_status {
     const char *splits;   /* which are planned, or why none is, in words */
     struct bytes loading; /* the id of the load that keeps the cluster closed, or nothing */
     struct blocking_times blocks;
+    uint32_t copies;
+    uint32_t failures_tolerated;
 };
 
 struct cluster_node {

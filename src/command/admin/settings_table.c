@@ -28,6 +28,7 @@ static void show_value_limit(const struct command_admin *admin, struct buf *out)
 static void show_query_limit(const struct command_admin *admin, struct buf *out);
 static void show_output_limit(const struct command_admin *admin, struct buf *out);
 static void show_databases(const struct command_admin *admin, struct buf *out);
+static void show_copies(const struct command_admin *admin, struct buf *out);
 static void show_password(const struct command_admin *admin, struct buf *out);
 static void show_log_level(const struct command_admin *admin, struct buf *out);
 static void show_io_threads(const struct command_admin *admin, struct buf *out);
@@ -192,6 +193,8 @@ const struct setting setting_table[] = {
     FIXED_YES_NO("no-appendfsync-on-rewrite", "no", HINT_LOG),
     FIXED_TEXT("save", "", HINT_SAVE),
     FIXED_YES_NO("stop-writes-on-bgsave-error", "yes", "a write that cannot be kept is refused"),
+    {.name = "copies", .type = SETTING_TEXT, .show = show_copies,
+     .hint = "that moves data, and has its own command: DOUGONG COPIES 3|5"},
     FIXED_NUMBER("min-replicas-to-write", "0", 0, INT_MAX_32, HINT_REPLICAS),
     FIXED_NUMBER("min-replicas-max-lag", "10", 0, INT_MAX_32, HINT_REPLICAS),
 
@@ -275,6 +278,11 @@ static void show_output_limit(const struct command_admin *admin, struct buf *out
 static void show_password(const struct command_admin *admin, struct buf *out)
 {
     buf_append_text(out, acl_shown_password(admin->acl));
+}
+
+static void show_copies(const struct command_admin *admin, struct buf *out)
+{
+    buf_printf(out, "%" PRIu32, admin->copies != NULL ? admin->copies(admin->owner) : 0);
 }
 
 static void show_databases(const struct command_admin *admin, struct buf *out)

@@ -43,6 +43,7 @@ static const struct {
     [PREPARE_REMOVE] = {catalog_remove, true},
     [PREPARE_SPLIT] = {catalog_split, true},
     [PREPARE_PREFER] = {catalog_prefer, true},
+    [PREPARE_COPIES] = {catalog_copies, true},
     [PREPARE_REMOVE_USERS] = {catalog_remove_users, true},
     [PREPARE_SET_USER] = {catalog_set_user, true},
     [PREPARE_SET_PASSWORD] = {catalog_set_password, true},

@@ -348,6 +348,7 @@ void catalog_tell_limit(struct catalog *c, uint32_t node);
 void catalog_drain(struct catalog_routine *routine);
 void catalog_remove(struct catalog_routine *routine);
 void catalog_prefer(struct catalog_routine *routine);
+void catalog_copies(struct catalog_routine *routine);
 void catalog_split(struct catalog_routine *routine);
 
 /* functions.c */

@@ -1,7 +1,8 @@
-/* This file carries out DOUGONG DRAIN, REMOVE, PREFER and SPLIT, which change the map. */
+/* This file carries out DOUGONG DRAIN, REMOVE, PREFER, COPIES and SPLIT, which change the map. */
 #include "gateway/catalog/internal.h"
 #include "placement/map_edit.h"
 #include "placement/planner.h"
+#include "placement/redundancy.h"
 #include "protocol/error_texts.h"
 
 /* The first map is stored just after the cluster has reached its level. */
@@ -11,6 +12,7 @@ enum order_kind {
     ORDER_DRAIN,
     ORDER_REMOVE,
     ORDER_PREFER,
+    ORDER_COPIES,
     ORDER_SPLIT,
 };
 
@@ -19,6 +21,7 @@ struct order {
     uint32_t node;
     uint32_t group; /* 0 lets the cluster choose */
     struct bytes zone;
+    uint32_t copies;
     bool is_forced;
     bool is_undone;
 };
@@ -48,6 +51,9 @@ static enum status edit(const struct catalog *c,
     if (o->kind == ORDER_PREFER) {
         map_set_word(map->leader_zone, "");
         return o->is_undone ? STATUS_OK : map_prefer(map, o->zone, error);
+    }
+    if (o->kind == ORDER_COPIES) {
+        return redundancy_order(map, o->copies, error);
     }
     if (o->kind == ORDER_REMOVE) {
         return map_remove(map, o->node, o->is_forced, error);
@@ -166,6 +172,18 @@ void catalog_prefer(struct catalog_routine *routine)
     } else {
         (void)routine_fail(routine, ERROR_SYNTAX);
     }
+}
+
+void catalog_copies(struct catalog_routine *routine)
+{
+    int64_t copies = 0;
+    if (!bytes_to_i64(routine->args[2], &copies) || !map_is_copies((uint64_t)copies)) {
+        (void)routine_fail(
+            routine,
+            "ERR a cluster has 3 copies to survive one failure, or 5 to survive two");
+        return;
+    }
+    carry_out(routine, &(struct order){.kind = ORDER_COPIES, .copies = (uint32_t)copies});
 }
 
 void catalog_split(struct catalog_routine *routine)

@@ -10,6 +10,7 @@
 #include "node/report/blocking.h"
 #include "node/version.h"
 #include "placement/moves.h"
+#include "placement/redundancy.h"
 #include "protocol/resp_writer.h"
 
 static struct cluster_node_list replicas_of(const struct node *node, uint32_t group)
@@ -45,6 +46,27 @@ static void describe_node(const struct node *node, uint32_t number, struct buf *
     }
 }
 
+static bool has_untold_copies(const struct cluster *c)
+{
+    return c->options.copies != 0 &&
+           !redundancy_has_option(c->map, c->identity.number, c->options.copies);
+}
+
+static void describe_copies(const struct cluster *c, struct buf *out)
+{
+    const char *gap = out->size > 0 ? "; " : "";
+    uint32_t count = redundancy_count_short(c->map);
+    if (has_untold_copies(c) && c->level < LEVEL_HOSTS) {
+        buf_printf(out, "%s--copies waits until all nodes run this version", gap);
+    } else if (map_copies(c->map) == MAP_COPIES_MAX && count > 0) {
+        buf_printf(out,
+                   "%sfewer than five voters in %" PRIu32 " of %" PRIu32 " groups",
+                   gap,
+                   count,
+                   c->map->group_count);
+    }
+}
+
 static void describe(const struct node *node, struct buf *out)
 {
     moves_describe(node->cluster.map, out);
@@ -54,6 +76,7 @@ static void describe(const struct node *node, struct buf *out)
             describe_node(node, n, out);
         }
     }
+    describe_copies(&node->cluster, out);
     uint32_t lost = cluster_groups_lost(&node->cluster);
     if (lost > 0) {
         buf_printf(out,
@@ -87,6 +110,8 @@ static void write_status(struct node *node, int resp, struct buf *reply)
         .level = node_level(node),
         .loading = node_loading(node),
         .blocks = node_blocking_times(node),
+        .copies = map_copies(node->cluster.map),
+        .failures_tolerated = cluster_failures_tolerated(&node->cluster),
         .uptime_s = (env_now_us(node->env) - node->server.started_us) / SECOND_US,
     };
     for (uint32_t g = 0; g < node_groups(node); g++) {
@@ -101,8 +126,9 @@ static void write_status(struct node *node, int resp, struct buf *reply)
         status.is_healthy =
             status.is_healthy && (!map_has_node(node->cluster.map, n) || is_well(node, n));
     }
-    status.is_healthy =
-        status.is_healthy && status.disks_full == 0 && !cluster_level_rises(&node->cluster);
+    status.is_healthy = status.is_healthy && status.disks_full == 0 &&
+                        !cluster_level_rises(&node->cluster) &&
+                        !(node->cluster.level >= LEVEL_HOSTS && has_untold_copies(&node->cluster));
     uint32_t holders[LIMIT_NODES];
     status.upgrades_awaited.count = cluster_level_holders(&node->cluster, holders);
     status.upgrades_awaited.nodes = holders;

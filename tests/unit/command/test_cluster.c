@@ -10,7 +10,7 @@
 #define REPLY_BYTES_MAX 4096u
 
 #define HELP                                                                                       \
-    "*52\r\n"                                                                                      \
+    "*54\r\n"                                                                                      \
     "+DOUGONG <subcommand> [<arg> [value] [opt] ...]. Subcommands are:\r\n"                        \
     "+STATUS\r\n"                                                                                  \
     "+    Return who this node is, and whether the cluster is healthy.\r\n"                        \
@@ -42,6 +42,8 @@
     "+    Move the node's replicas and leaderships away. FORCE accepts two copies.\r\n"            \
     "+REMOVE <node> [FORCE]\r\n"                                                                   \
     "+    Drain the node, and then take it out of the cluster for good.\r\n"                       \
+    "+COPIES 3|5\r\n"                                                                              \
+    "+    Give each group so many voters. With five, any two nodes may fail.\r\n"                  \
     "+SPLIT [<group>]\r\n"                                                                         \
     "+    Plan to give half of the group, or of the largest one, to a new group.\r\n"              \
     "+BACKUP BEGIN|END|DONE <id>\r\n"                                                              \
@@ -257,12 +259,14 @@ TEST(status_golden)
         .splits = "none",
         .loading = bytes_of_text("id"),
         .blocks = {4, 5, 6},
+        .copies = 5,
+        .failures_tolerated = 1,
     };
     struct buf out;
     buf_init(&out, REPLY_BYTES_MAX);
     cluster_write_status(&out, 3, &status);
     check_reply(&out,
-                "%21\r\n$10\r\ncluster_id\r\n$4\r\n00ff\r\n$4\r\nnode\r\n:2\r\n"
+                "%23\r\n$10\r\ncluster_id\r\n$4\r\n00ff\r\n$4\r\nnode\r\n:2\r\n"
                 "$5\r\nnodes\r\n:3\r\n$6\r\ngroups\r\n:17\r\n$6\r\nformed\r\n#t\r\n"
                 "$7\r\nleaders\r\n:6\r\n$21\r\ngroups_without_leader\r\n:1\r\n"
                 "$10\r\ndisks_full\r\n:2\r\n$7\r\nhealthy\r\n#f\r\n$7\r\nversion\r\n$5\r\n1.2.3\r\n"
@@ -271,7 +275,8 @@ TEST(status_golden)
                 "$5\r\nmoves\r\n:2\r\n$7\r\nhealing\r\n$14\r\nnode 3 is down\r\n"
                 "$6\r\nsplits\r\n$4\r\nnone\r\n$7\r\nloading\r\n$2\r\nid\r\n"
                 "$13\r\nlock_delay_ms\r\n:4\r\n$9\r\npaused_ms\r\n:5\r\n"
-                "$13\r\nscript_age_ms\r\n:6\r\n");
+                "$13\r\nscript_age_ms\r\n:6\r\n"
+                "$6\r\ncopies\r\n:5\r\n$18\r\nfailures_tolerated\r\n:1\r\n");
 }
 
 TEST(nodes_golden)
