@@ -43,6 +43,8 @@ static inline uint64_t exam_figure(const struct exam *e, uint32_t node, enum hea
 
 /* Returns true if some group has a majority only with the help of the finding's nodes. */
 bool exam_needs_nodes(const struct exam *e, const struct finding *f);
+/* Returns how many more nodes may fail, whichever they are. */
+uint32_t exam_failures_tolerated(const struct exam *e);
 
 /* Adds a node, and the sentence "Node 3 <text>.". Only the first few nodes get a sentence. */
 __attribute__((format(printf, 3, 4))) void finding_add(struct finding *f,
@@ -62,6 +64,7 @@ check_fn check_awaiting_restore, check_lock_delay, check_clients_paused, check_l
 check_fn check_not_formed, check_majority_lost, check_no_leader, check_loading, check_tree_closed,
     check_node_down, check_node_joining, check_node_silent, check_link_down, check_no_spare,
     check_replica_lags, check_port_unreachable, check_peer_unreachable, check_second_cluster;
+check_fn check_copies_missing, check_copies_option;
 /* checks_links.c; the second is a part of check_replica_lags. */
 check_fn check_link_full, add_voters_behind_in_time;
 /* checks_machines.c */

@@ -1,6 +1,7 @@
 /* These checks ask whether the nodes reach each other, and whether each group can serve. */
 #include "config/address.h"
 #include "doctor/checks.h"
+#include "placement/redundancy.h"
 
 /* Elections and hand-overs end well within this time. */
 #define LEADERLESS_MS 5000u
@@ -267,6 +268,45 @@ void check_no_spare(const struct exam *e, struct finding *f)
     if (count > 0 && is_passing) {
         buf_append_text(&f->mend,
                         "Wait for the copies that are being made; `dougong moves` shows them.");
+    }
+}
+
+uint32_t exam_failures_tolerated(const struct exam *e)
+{
+    int fewest = spare_voters(e, 0);
+    for (uint32_t g = 1; g < e->map->group_count; g++) {
+        int spare = spare_voters(e, g);
+        fewest = MIN(fewest, spare);
+    }
+    return (uint32_t)MAX(fewest, 0);
+}
+
+void check_copies_missing(const struct exam *e, struct finding *f)
+{
+    uint32_t count = redundancy_count_short(e->map);
+    uint32_t members = redundancy_count_members(e->map);
+    if (map_copies(e->map) != MAP_COPIES_MAX || count == 0) {
+        return;
+    }
+    say_of_groups(e, "fifth voter", count, "", f);
+    if (members < MAP_COPIES_MAX) {
+        buf_printf(&f->what,
+                   " That needs five nodes that may vote, and the cluster has %" PRIu32 ".",
+                   members);
+    }
+}
+
+void check_copies_option(const struct exam *e, struct finding *f)
+{
+    exam_each(n, e) {
+        uint32_t option = redundancy_option(map_node(e->map, n));
+        if (option != 0 && option != map_copies(e->map)) {
+            finding_add(f,
+                        n,
+                        "has --copies %" PRIu32 ", but the cluster keeps %" PRIu32,
+                        option,
+                        map_copies(e->map));
+        }
     }
 }
 

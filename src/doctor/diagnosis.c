@@ -187,7 +187,7 @@ void diagnosis_init(struct diagnosis *d, const struct checkup *c)
 {
     struct exam e;
     exam_init(&e, c);
-    *d = (struct diagnosis){.checkup = c};
+    *d = (struct diagnosis){.checkup = c, .failures_tolerated = exam_failures_tolerated(&e)};
     /* Before the founders have met, the advice of all checks but the first would mislead. */
     for (size_t i = 0; i < (e.is_formed ? CHECK_COUNT : 1); i++) {
         struct finding f = finding_of(&checks[i]);

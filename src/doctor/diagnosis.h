@@ -5,7 +5,7 @@
 #include "doctor/checkup.h"
 
 /* Each check has at most one finding, which names all nodes that it concerns. */
-#define DIAGNOSIS_FINDINGS_MAX 40u
+#define DIAGNOSIS_FINDINGS_MAX 48u
 
 /* The highest severity is the verdict, and the exit status of `dougong doctor`. */
 enum severity {
@@ -26,6 +26,7 @@ struct finding {
 struct diagnosis {
     const struct checkup *checkup; /* borrowed; NULL if no node has given one */
     enum severity verdict;
+    uint32_t failures_tolerated;
     uint32_t count;
     struct finding findings[DIAGNOSIS_FINDINGS_MAX]; /* Invariant: the worst come first. */
 };

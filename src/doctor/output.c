@@ -57,6 +57,12 @@ static void summarize(const struct diagnosis *d, struct buf *out)
         count += map_has_node(c->map, n) && c->nodes[n].health != NULL;
     }
     buf_printf(out, "; %" PRIu32 " of %" PRIu32 " nodes reported.", count, map_count_nodes(c->map));
+    if (map_copies(c->map) == MAP_COPIES_MAX && d->failures_tolerated > 0) {
+        buf_printf(out,
+                   " It survives %" PRIu32 " more %s.",
+                   d->failures_tolerated,
+                   d->failures_tolerated == 1 ? "failure" : "failures");
+    }
     const struct health *own = c->nodes[c->asker].health;
     if (own != NULL && own->figures[HEALTH_LIMIT_BYTES] > 0) {
         buf_printf(out,
