@@ -44,11 +44,17 @@ static uint64_t limit_of_group(const struct node *node, uint32_t group, uint32_t
 {
     const struct map_group *g = &node->cluster.map->groups[group];
     uint64_t told[MAP_REPLICAS_MAX] = {0};
+    uint32_t wished = 0;
     uint32_t voters = 0;
     for (uint32_t i = 0; i < g->count; i++) {
+        wished += g->replicas[i].wish == MAP_VOTER ? 1 : 0;
         if (g->replicas[i].role == MAP_VOTER) {
             told[voters++] = node->census->disk_limits[g->replicas[i].node];
         }
+    }
+    /* Of five copies, one for which the planner has no node will never have room. */
+    if (wished > PLANNER_COPIES) {
+        voters = MAX(voters, wished);
     }
     return disk_limit_of_group(told, MAX(voters, voters_min));
 }

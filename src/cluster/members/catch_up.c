@@ -1,6 +1,5 @@
 /* This file finds out when a node that has started counts for majorities again (HTTP-5). */
 #include "cluster/internal.h"
-#include "placement/planner.h"
 
 /* Under load a follower never has applied all that is committed, so its goal must stand still. */
 void cluster_note_commit(struct cluster *c, uint32_t group, uint64_t index)
@@ -24,7 +23,8 @@ static bool is_needed(const struct cluster *c, uint32_t group)
 {
     const struct map_replica *own = map_replica(c->map, group, c->identity.number);
     return own != NULL && own->wish == MAP_VOTER &&
-           (own->role == MAP_VOTER || map_count_voters(&c->map->groups[group]) < PLANNER_COPIES);
+           (own->role == MAP_VOTER ||
+            map_count_voters(&c->map->groups[group]) < map_copies(c->map));
 }
 
 static bool is_behind(const struct cluster *c, uint32_t group)
