@@ -29,7 +29,7 @@ kind: PodDisruptionBudget
 metadata:
   name: dougong
 spec:
-  # A key has three voters, however many nodes there are.
+  # A key has three voters, however many nodes there are. With --copies 5 this may be 2.
   maxUnavailable: 1
   selector:
     matchLabels: {app.kubernetes.io/name: dougong}

@@ -452,7 +452,7 @@ const struct option options_cert_table[] = {
     {"--pass-file", "FILE", OPTION_TEXT, offsetof(struct options, access.pass_file),               \
      .help = "read the password from the first line of a file."}
 
-static const char force_help[] = "go on even if only two copies are left, both of them needed.";
+static const char force_help[] = "go on even if too few copies are left, such as two of three.";
 static const char no_wait_help[] = "return as soon as the cluster has taken the order.";
 
 const struct option options_drain_table[] = {

@@ -22,6 +22,7 @@ static const struct recent_event_kind {
     {"peer_regained ", "peer_regained", false},
     {"majority_lost ", "majority_lost", false},
     {"majority_regained", "majority_regained", false},
+    {"copies_changed ", "copies_changed", false},
     {"disk full ", "disk_full", false},
     {"disk has space again ", "disk_has_space", false},
     {"clock_off ", "clock_off", false},

@@ -55,7 +55,7 @@ static struct forecast forecast_five(const struct map *map, bool heeds_space)
     return f;
 }
 
-/* The planner takes a missing voter for an emergency, and would fill the disks to the brim. */
+/* The planner takes a missing voter for an emergency, and would fill the disks (FIVE-2). */
 static enum status check_space(const struct map *map, struct error *error)
 {
     struct forecast f = forecast_five(map, true);

@@ -5,7 +5,7 @@ import threading
 import time
 import zlib
 
-from lib import Client, ReplyError, check, wait_until
+from lib import ReplyError, check, wait_until
 
 POOL_BYTES = 1 << 20
 _pool = random.Random(46).randbytes(2 * POOL_BYTES)
@@ -73,7 +73,7 @@ class Load(threading.Thread):
         while not self.is_done and self.wrong is None:
             turn += 1
             try:
-                with Client(self.nodes[turn % len(self.nodes)].port, 20.0) as client:
+                with self.nodes[turn % len(self.nodes)].client(20.0) as client:
                     for _ in range(20):
                         if self.is_done or self.wrong or not self.batch(client):
                             break
