@@ -3,8 +3,7 @@
  * the rest whether the cluster is ready. It restarts nothing, but the user may: a node counts as
  * running while any process holds the lock on its directory.
  *
- * Signals stay blocked and are fetched one at a time, so no handler runs at an awkward moment. Each
- * node has its own process group, so Ctrl-C reaches only this process, which stops the nodes
+ * Each node has its own process group, so Ctrl-C reaches only this process, which stops the nodes
  * cleanly.
  */
 #include "main/local.h"
@@ -16,16 +15,15 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "adapters/uv/uv_env.h"
 #include "base/assert.h"
 #include "base/level.h"
 #include "config/options.h"
+#include "main/children.h"
 #include "main/configuration.h"
 #include "main/cores.h"
 #include "main/loopback.h"
@@ -57,7 +55,6 @@
 
 struct local_node {
     uint32_t number;
-    pid_t pid;       /* our child process, or 0 */
     bool is_foreign; /* running, but not started by this process */
     char client[ADDRESS_BYTES];
     char listen[ADDRESS_BYTES]; /* the client address, plus the same port on IPv6 */
@@ -76,27 +73,17 @@ struct local {
     char groups[16];
     char cache_memory[32];
     char io_threads[16];
-    sigset_t signals;        /* the signals that the loop waits for */
-    sigset_t signals_before; /* our original signal mask with SIGHUP, for the children */
-    bool has_terminal;       /* The output went to one at the start. */
-    struct asker asker;      /* without TLS and password */
-    uint64_t majority_ms;    /* last time a majority was running */
-    bool has_failed;         /* a node exited unexpectedly or uncleanly */
+    struct children children; /* at [number - 1] */
+    bool has_terminal;        /* The output went to one at the start. */
+    struct asker asker;       /* without TLS and password */
+    uint64_t majority_ms;     /* last time a majority was running */
+    bool has_failed;          /* a node exited unexpectedly or uncleanly */
     bool is_ready;
 };
 
-static uint32_t child_count(const struct local *l)
-{
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < l->options.nodes; i++) {
-        count += l->nodes[i].pid != 0 ? 1 : 0;
-    }
-    return count;
-}
-
 static uint32_t running_count(const struct local *l)
 {
-    uint32_t count = child_count(l);
+    uint32_t count = children_count(&l->children);
     for (uint32_t i = 0; i < l->options.nodes; i++) {
         count += l->nodes[i].is_foreign ? 1 : 0;
     }
@@ -114,7 +101,7 @@ static bool find_foreign(struct local *l)
     bool any = false;
     for (uint32_t i = 0; i < l->options.nodes; i++) {
         struct local_node *n = &l->nodes[i];
-        bool is_foreign = n->pid == 0 && uv_dir_is_locked(n->data);
+        bool is_foreign = l->children.pids[i] == 0 && uv_dir_is_locked(n->data);
         any = any || is_foreign != n->is_foreign;
         n->is_foreign = is_foreign;
     }
@@ -139,7 +126,7 @@ static void add_option(struct argv *argv, const char *name, const char *value)
  * Runs in the child after fork, and executes the node or exits. A failed exec is reported in the
  * node's log file.
  */
-static _Noreturn void become_node(const struct local *l, const struct local_node *n, pid_t parent)
+static _Noreturn void become_node(const struct local *l, const struct local_node *n)
 {
     struct argv argv = {.words = {"dougong", "server"}, .count = 2};
     add_option(&argv, "--data", n->data);
@@ -172,10 +159,7 @@ static _Noreturn void become_node(const struct local *l, const struct local_node
         (void)dprintf(STDERR_FILENO, "dougong: %s: %s\n", n->log, strerror(errno));
         _exit(EXIT_FAILURE);
     }
-    /* getppid catches a parent that died before prctl, in which case no signal would arrive. */
-    if (setpgid(0, 0) != 0 || prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent ||
-        signal(SIGPIPE, SIG_DFL) == SIG_ERR ||
-        sigprocmask(SIG_SETMASK, &l->signals_before, NULL) != 0) {
+    if (setpgid(0, 0) != 0) {
         _exit(EXIT_FAILURE);
     }
     (void)execv(PROGRAM, (char **)(uintptr_t)argv.words);
@@ -240,23 +224,21 @@ static void choose_http(const struct local *l, struct local_node *n)
     }
 }
 
-static bool start_node(const struct local *l, struct local_node *n)
+static bool start_node(struct local *l, struct local_node *n)
 {
     choose_listen(n, l->options.port, n->listen);
     if (l->options.zookeeper_port != 0) {
         choose_listen(n, l->options.zookeeper_port, n->zookeeper);
     }
     choose_http(l, n);
-    pid_t parent = getpid();
-    pid_t pid = fork();
+    pid_t pid = children_fork(&l->children, n->number - 1);
     if (pid == 0) {
-        become_node(l, n, parent);
+        become_node(l, n);
     }
     if (pid < 0) {
         usage_error("node %" PRIu32 ": fork: %s", n->number, strerror(errno));
         return false;
     }
-    n->pid = pid;
     return true;
 }
 
@@ -413,27 +395,12 @@ static void note_end(struct local *l, const struct local_node *n, int status, bo
 static bool reap(struct local *l, bool is_stopping)
 {
     bool any = false;
-    for (uint32_t i = 0; i < l->options.nodes; i++) {
-        struct local_node *n = &l->nodes[i];
-        int status = 0;
-        if (n->pid != 0 && waitpid(n->pid, &status, WNOHANG) == n->pid) {
-            n->pid = 0;
-            any = true;
-            note_end(l, n, status, is_stopping);
-        }
+    int status = 0;
+    for (int i; (i = children_reap(&l->children, &status)) >= 0;) {
+        any = true;
+        note_end(l, &l->nodes[i], status, is_stopping);
     }
     return any;
-}
-
-/* Returns the next signal, or 0 on timeout. */
-static int next_signal(const struct local *l, unsigned timeout_ms)
-{
-    const struct timespec limit = {
-        .tv_sec = timeout_ms / 1000u,
-        .tv_nsec = (long)(timeout_ms % 1000u) * 1000000L,
-    };
-    int taken = sigtimedwait(&l->signals, NULL, &limit);
-    return MAX(taken, 0);
 }
 
 /* Nobody could press Ctrl-C any more once the terminal is closed, which also sends SIGHUP. */
@@ -441,16 +408,6 @@ static bool is_request_to_stop(const struct local *l, int taken)
 {
     return taken == SIGINT || taken == SIGTERM ||
            (taken == SIGHUP && l->has_terminal && isatty(STDOUT_FILENO) == 0);
-}
-
-/* Signals each child by pid. This is safe because a pid is not reused before we reap the child. */
-static void signal_all(const struct local *l, int signal_number)
-{
-    for (uint32_t i = 0; i < l->options.nodes; i++) {
-        if (l->nodes[i].pid != 0 && kill(l->nodes[i].pid, signal_number) != 0) {
-            ensure(errno == ESRCH);
-        }
-    }
 }
 
 /*
@@ -463,8 +420,8 @@ static bool is_level_rising(const struct local *l)
     struct resp_value level = {0};
     struct resp_value disks_full = {0};
     struct bytes reply = buf_bytes(&l->asker.reply);
-    return child_count(l) == l->options.nodes && show_field(reply, "level", &level) == STATUS_OK &&
-           level.integer < LEVEL_NEWEST &&
+    return children_count(&l->children) == l->options.nodes &&
+           show_field(reply, "level", &level) == STATUS_OK && level.integer < LEVEL_NEWEST &&
            show_field(reply, "disks_full", &disks_full) == STATUS_OK && disks_full.integer == 0;
 }
 
@@ -503,7 +460,7 @@ static enum status probe(struct local *l, const char *address)
 static bool is_cluster_ready(struct local *l)
 {
     for (uint32_t i = 0; i < l->options.nodes; i++) {
-        if (l->nodes[i].pid != 0 && probe(l, l->nodes[i].client) != STATUS_OK) {
+        if (l->children.pids[i] != 0 && probe(l, l->nodes[i].client) != STATUS_OK) {
             return false;
         }
     }
@@ -535,12 +492,13 @@ static void watch(struct local *l)
     uint64_t started_ms = ask_now_ms();
     bool has_noted = false;
     for (;;) {
-        int taken = next_signal(l, l->is_ready ? WATCH_EVERY_MS : PROBE_EVERY_MS);
+        int taken =
+            children_next_signal(&l->children, l->is_ready ? WATCH_EVERY_MS : PROBE_EVERY_MS);
         if (is_request_to_stop(l, taken)) {
             return;
         }
         if (taken == SIGHUP) {
-            signal_all(l, SIGHUP);
+            children_signal(&l->children, SIGHUP);
         }
         bool has_changed = reap(l, false);
         has_changed = find_foreign(l) || has_changed;
@@ -578,26 +536,27 @@ static bool wait_all(struct local *l, unsigned limit_ms)
     for (;;) {
         /* Reaping comes last, because a node that has just exited needs no SIGKILL. */
         (void)reap(l, true);
-        if (child_count(l) == 0 || is_cut) {
-            return child_count(l) == 0;
+        if (children_count(&l->children) == 0 || is_cut) {
+            return children_count(&l->children) == 0;
         }
-        is_cut = next_signal(l, STOP_POLL_MS) == SIGINT || ask_now_ms() >= end_ms;
+        is_cut =
+            children_next_signal(&l->children, STOP_POLL_MS) == SIGINT || ask_now_ms() >= end_ms;
     }
 }
 
 static void stop_all(struct local *l)
 {
-    signal_all(l, SIGTERM);
+    children_signal(&l->children, SIGTERM);
     if (wait_all(l, STOP_LIMIT_MS)) {
         return;
     }
     l->has_failed = true;
     usage_error("did not stop in time, killed: %" PRIu32 " of %" PRIu32 " nodes",
-                child_count(l),
+                children_count(&l->children),
                 l->options.nodes);
-    signal_all(l, SIGKILL);
+    children_signal(&l->children, SIGKILL);
     if (!wait_all(l, KILL_LIMIT_MS)) {
-        usage_error("still there after SIGKILL: %" PRIu32 " nodes", child_count(l));
+        usage_error("still there after SIGKILL: %" PRIu32 " nodes", children_count(&l->children));
     }
 }
 
@@ -613,24 +572,6 @@ static void print_left(struct local *l)
 }
 
 /* ---- the verb -------------------------------------------------------------------------------- */
-
-static void take_signals(struct local *l)
-{
-    int failed = sigemptyset(&l->signals);
-    failed |= sigaddset(&l->signals, SIGINT);
-    failed |= sigaddset(&l->signals, SIGTERM);
-    failed |= sigaddset(&l->signals, SIGHUP);
-    failed |= sigaddset(&l->signals, SIGCHLD);
-    failed |= sigprocmask(SIG_BLOCK, &l->signals, &l->signals_before);
-    /* A child must outlive SIGHUP even before it has become a node. */
-    failed |= sigaddset(&l->signals_before, SIGHUP);
-    ensure(failed == 0);
-    l->has_terminal = isatty(STDOUT_FILENO) == 1;
-    /* If SIGCHLD were inherited as ignored, the nodes' exit statuses would be lost. */
-    ensure(signal(SIGCHLD, SIG_DFL) != SIG_ERR);
-    /* A closed output pipe is no reason to take the cluster down. */
-    ensure(signal(SIGPIPE, SIG_IGN) != SIG_ERR);
-}
 
 /*
  * Creates the directory if needed, but not its parents. On failure, prints why and returns false.
@@ -701,7 +642,8 @@ int local_run(struct command_line *line)
         usage_error("--data: the path is too long");
     } else if (make_dir(l->options.data)) {
         (void)setvbuf(stdout, NULL, _IOLBF, 0);
-        take_signals(l);
+        children_init(&l->children);
+        l->has_terminal = isatty(STDOUT_FILENO) == 1;
         exit_status = run_cluster(l);
     }
     asker_deinit(&l->asker);

@@ -13,6 +13,7 @@ main_lib = static_library(
     'room_main',
     files(
         'cgroup.c',
+        'children.c',
         'configuration.c',
         'cores.c',
         'http_port.c',
