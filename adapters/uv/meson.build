@@ -10,6 +10,7 @@ adapter_uv_sources = files(
     'uv_log.c',
     'uv_lookup.c',
     'uv_net.c',
+    'uv_shared.c',
     'uv_work.c',
 )
 adapter_uv_lib = static_library(

@@ -457,7 +457,8 @@ enum status uv_disk_space(struct env *env,
                           uint64_t *out_free,
                           uint64_t *out_total)
 {
-    (void)env;
+    const struct uv_sharing *sharing = uv_env_of(env)->sharing;
+    uint32_t parts = sharing != NULL ? sharing->disk_parts : 1;
     struct statvfs about;
     int failed = 0;
     do {
@@ -467,7 +468,7 @@ enum status uv_disk_space(struct env *env,
         return failed_call("statvfs", path, errno);
     }
     /* f_bavail leaves out the blocks that are reserved for root. */
-    *out_free = (uint64_t)about.f_bavail * about.f_frsize;
-    *out_total = (uint64_t)about.f_blocks * about.f_frsize;
+    *out_free = (uint64_t)about.f_bavail * about.f_frsize / parts;
+    *out_total = (uint64_t)about.f_blocks * about.f_frsize / parts;
     return STATUS_OK;
 }

@@ -13,7 +13,6 @@
 #include "base/mem.h"
 #include "uv_internal.h"
 
-#define HALT_EXIT_STATUS 70 /* EX_SOFTWARE */
 #define FILE_LIMIT_USED_MAX 1048576u
 
 /* ---- log and halt ---------------------------------------------------------------------------- */
@@ -35,7 +34,7 @@ static void op_halt(struct env *port, const char *reason)
 {
     (void)port;
     uv_log_line(ENV_LEVEL_ERROR, "halt reason=%s", reason);
-    _exit(HALT_EXIT_STATUS);
+    _exit(UV_HALT_EXIT_STATUS);
 }
 
 /* ---- clocks and random numbers --------------------------------------------------------------- */
@@ -257,8 +256,7 @@ static const struct env_ops ops = {
     .halt = op_halt,
 };
 
-/* Raises the limit of open files and returns how many connections it leaves room for. */
-static unsigned raise_file_limit(void)
+unsigned uv_raise_file_limit(void)
 {
     struct rlimit limit;
     int failed = getrlimit(RLIMIT_NOFILE, &limit);
@@ -293,7 +291,7 @@ struct uv_env *uv_env_create(void)
     env->port.ops = &ops;
     env->log_level = ENV_LEVEL_INFO;
     env->alarm_due_us = UINT64_MAX;
-    env->conn_count_max = raise_file_limit();
+    env->conn_count_max = uv_raise_file_limit();
     env->lock_fd = -1;
     timers_init(&env->timers);
     list_init(&env->conns);

@@ -14,6 +14,8 @@
  */
 #define UV_FILE_RESERVE 128u
 #define UV_IO_THREADS_MAX 15u
+/* env_halt ends the process with this status, which is EX_SOFTWARE. */
+#define UV_HALT_EXIT_STATUS 70
 
 struct uv_env;
 

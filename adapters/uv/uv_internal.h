@@ -8,6 +8,7 @@
 #include "env/env.h"
 #include "env/timers.h"
 #include "uv_log.h"
+#include "uv_shared.h"
 
 #define UV_HOST_BYTES 256u
 #define UV_NUMERIC_BYTES (INET6_ADDRSTRLEN + 16) /* for a numeric address with its port */
@@ -63,7 +64,8 @@ struct uv_env {
 
     struct list lookups; /* struct lookup, one for each name */
     uv_async_t lookup_wake;
-    struct list bindings; /* struct binding */
+    struct list bindings;             /* struct binding */
+    const struct uv_sharing *sharing; /* may be NULL */
 
     struct list conns;     /* struct conn */
     struct list listeners; /* struct listener */
@@ -80,6 +82,8 @@ static inline struct uv_env *uv_env_of(struct env *env)
 
 /* Returns the message for a libuv error code or an errno, in static memory. */
 const char *uv_errno_text(int error);
+/* Raises the limit of open files and returns how many connections it leaves room for. */
+unsigned uv_raise_file_limit(void);
 
 /* uv_address.c converts addresses. */
 struct uv_address {
@@ -130,10 +134,18 @@ enum status uv_bind_listen(struct env *env,
                            struct error *error);
 void uv_bind_close(struct uv_env *env);
 
+/* uv_shared.c gives a listener a feed in place of a socket. The last two are like uv_net's. */
+bool uv_shared_has(const struct uv_env *env, const struct sockaddr_storage *where);
+int uv_shared_open(const struct uv_env *env, const struct sockaddr_storage *where);
+int uv_shared_accept(int feed, struct sockaddr_storage *out_peer);
+
 /* uv_net.c implements the socket operations. This one returns 0 or an errno. */
 int uv_net_listen_at(struct uv_env *env,
                      const struct sockaddr_storage *where,
                      struct env_listener *listener);
+/* These two return a socket, or -1 with errno set. */
+int uv_net_open_listener(const struct sockaddr_storage *where);
+int uv_net_accept(int listening, struct sockaddr_storage *out_peer);
 /* Gives a connection its socket, or -1 if there is none. */
 void uv_net_dialled(struct env_conn *conn, int fd);
 struct env_conn *uv_net_connect(struct env *env,

@@ -16,6 +16,8 @@
 #define NUMBER_DIGITS_MAX 15u
 
 static bool is_json;
+static _Atomic unsigned own_sibling;
+static _Atomic unsigned own_node;
 
 static const char *level_name(enum env_level level)
 {
@@ -118,6 +120,20 @@ static void show_now(char out_text[TIME_BYTES])
     (void)snprintf(out_text + size, TIME_BYTES - size, ".%03ldZ", now.tv_nsec / 1000000);
 }
 
+static void append_sibling(struct buf *line)
+{
+    unsigned sibling = own_sibling;
+    unsigned node = own_node;
+    if (sibling == 0) {
+        return;
+    }
+    buf_printf(line, is_json ? ",\"sibling\":%u" : "[sibling %u", sibling);
+    if (node != 0) {
+        buf_printf(line, is_json ? ",\"node\":%u" : ", node %u", node);
+    }
+    buf_append_text(line, is_json ? "" : "] ");
+}
+
 void uv_log_line(enum env_level level, const char *format, ...)
 {
     char message[MESSAGE_BYTES];
@@ -133,11 +149,14 @@ void uv_log_line(enum env_level level, const char *format, ...)
     if (is_json) {
         buf_printf(&line, "{\"time\":\"%s\",\"level\":\"%s\",\"message\":", now, level_name(level));
         escape_json(&line, bytes_of_text(message));
+        append_sibling(&line);
         append_event(&line, message);
         buf_append_text(&line, "}\n");
     } else {
         make_printable(message, strlen(message));
-        buf_printf(&line, "%s %s %s\n", now, level_name(level), message);
+        buf_printf(&line, "%s %s ", now, level_name(level));
+        append_sibling(&line);
+        buf_printf(&line, "%s\n", message);
     }
     write_stderr((const char *)line.data, line.size);
     buf_deinit(&line);
@@ -154,7 +173,16 @@ void uv_log_use_json(void)
     assert_report_to(log_failure);
 }
 
-bool uv_log_is_json(void)
+void uv_log_set_sibling(unsigned sibling, unsigned node)
 {
-    return is_json;
+    if (own_sibling == 0) {
+        assert_report_to(log_failure);
+    }
+    own_sibling = sibling;
+    own_node = node;
+}
+
+bool uv_log_takes_all(void)
+{
+    return is_json || own_sibling != 0;
 }

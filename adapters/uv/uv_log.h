@@ -10,6 +10,9 @@ void uv_log_line(enum env_level level, const char *format, ...)
 
 /* Makes each line a JSON object, also that of a failed assertion. Call it before threads exist. */
 void uv_log_use_json(void);
-bool uv_log_is_json(void);
+/* Makes each line name a sibling, from 1, and its node unless that is 0. */
+void uv_log_set_sibling(unsigned sibling, unsigned node);
+/* Returns true after either of these, when a message must not be written past the log. */
+bool uv_log_takes_all(void);
 
 #endif

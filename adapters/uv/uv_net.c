@@ -57,6 +57,7 @@ struct listener {
     struct uv_env *env;
     uv_poll_t poll;
     int fd;
+    bool is_shared; /* Its fd is a feed (uv_shared.c). */
     struct env_timer retry;
     char address[UV_NUMERIC_BYTES];
     bool has_logged;
@@ -504,6 +505,12 @@ static bool make_room(struct listener *l)
     return l->files_lent < l->port->own_files;
 }
 
+int uv_net_accept(int listening, struct sockaddr_storage *out_peer)
+{
+    socklen_t size = sizeof *out_peer;
+    return accept4(listening, (struct sockaddr *)out_peer, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
+}
+
 static void on_acceptable(uv_poll_t *poll, int status, int events)
 {
     (void)events;
@@ -519,8 +526,7 @@ static void on_acceptable(uv_poll_t *poll, int status, int events)
             return;
         }
         struct sockaddr_storage peer = {0};
-        socklen_t peer_size = sizeof peer;
-        int fd = accept4(l->fd, (struct sockaddr *)&peer, &peer_size, SOCK_NONBLOCK | SOCK_CLOEXEC);
+        int fd = l->is_shared ? uv_shared_accept(l->fd, &peer) : uv_net_accept(l->fd, &peer);
         if (fd >= 0) {
             accept_conn(l, fd, &peer);
         } else if (errno == EAGAIN || errno == EWOULDBLOCK) {
@@ -545,8 +551,7 @@ static void on_retry(struct env_timer *timer)
 
 /* ---- listening ------------------------------------------------------------------------------- */
 
-/* Returns the listening socket, or -1 with errno set. */
-static int open_listener(const struct sockaddr_storage *where)
+int uv_net_open_listener(const struct sockaddr_storage *where)
 {
     int fd = socket(where->ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0) {
@@ -570,7 +575,8 @@ int uv_net_listen_at(struct uv_env *env,
                      const struct sockaddr_storage *where,
                      struct env_listener *listener)
 {
-    int fd = open_listener(where);
+    bool is_shared = uv_shared_has(env, where);
+    int fd = is_shared ? uv_shared_open(env, where) : uv_net_open_listener(where);
     if (fd < 0) {
         return errno;
     }
@@ -578,6 +584,7 @@ int uv_net_listen_at(struct uv_env *env,
     l->port = listener;
     l->env = env;
     l->fd = fd;
+    l->is_shared = is_shared;
     uv_address_format(where, l->address, sizeof l->address);
     l->retry.cb = on_retry;
     list_init(&l->closing);

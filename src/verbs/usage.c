@@ -15,7 +15,7 @@ void usage_say(enum env_level level, const char *format, ...)
     va_start(args, format);
     (void)vsnprintf(line.text, sizeof line.text, format, args);
     va_end(args);
-    if (uv_log_is_json()) {
+    if (uv_log_takes_all()) {
         uv_log_line(level, "%s", line.text);
     } else {
         (void)fprintf(stderr,
