@@ -541,6 +541,15 @@ uint32_t cluster_level_holders(const struct cluster *c, uint32_t out_nodes[LIMIT
 /* Returns the level that all nodes have confirmed and all local groups have reached. */
 uint32_t cluster_level(const struct cluster *c);
 
+/* map_changes.c */
+/* Proposes once what DOUGONG REMOVE would. Returns BUSY while it cannot; the map shows success. */
+MUST_CHECK enum status cluster_propose_removal(struct cluster *c,
+                                               uint32_t number,
+                                               bool is_forced,
+                                               struct error *error);
+/* Returns true if the node is being removed and has given up its last replica. */
+bool cluster_is_dismissed(const struct map *map, uint32_t number);
+
 /* announce.c */
 /*
  * Gets the "host:port" at which clients of this kind reach a node. Returns false if it has no such

@@ -173,8 +173,6 @@ void cluster_keeper_tick(struct cluster *c);
 void cluster_keeper_apply(struct cluster *c, const struct map_profile *profile);
 MUST_CHECK enum status cluster_keeper_receive(struct cluster *c, uint32_t from, struct bytes roles);
 MUST_CHECK enum status cluster_keeper_receive_applicant(struct cluster *c, struct bytes text);
-/* Returns true if this map has the node as removed, and without replicas. */
-bool cluster_is_dismissed(const struct map *map, uint32_t number);
 
 /* spread.c: leaderships and load are spread over the nodes. */
 /* The leader of the metadata group calls this periodically. Returns a draft to propose, or NULL. */

@@ -138,7 +138,7 @@ static const struct verb verbs[] = {
     {
         .name = "server",
         .usage = " --data DIR [options]",
-        .summary = "runs one node",
+        .summary = "runs a node, or several",
         .options = options_server_table,
         .outcomes = server_outcomes,
         .behind =

@@ -12,6 +12,7 @@ config_lib = static_library(
         'options_access.c',
         'options_backup.c',
         'options_ports.c',
+        'options_siblings.c',
         'options_table.c',
         'parser.c',
         'sources.c',

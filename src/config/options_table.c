@@ -584,7 +584,7 @@ const struct option options_restore_table[] = {
 const struct option options_rescue_table[] = {
     {"--data", "DIR", OPTION_PATHS, offsetof(struct options_rescue, data),
      .help = "the directory of a stopped node, or a copy of it. Repeat it for each survivor.\n"
-             "Required."},
+             "It stands for its siblings too, unless one of them is named. Required."},
     {"--accept-loss", NULL, OPTION_FLAG, offsetof(struct options_rescue, accepts_loss),
      .help = "accept that writes which only the lost nodes had are missing. Required."},
     {"--key-file", "FILE", OPTION_TEXT, offsetof(struct options_rescue, key_file),

@@ -130,6 +130,8 @@ static void append_value(struct buf *out, const struct sources *s, const struct 
         append_text(out, is_given ? "(hidden)" : "");
     } else if (o->offset == offsetof(struct options, peer)) {
         append_text(out, s->options->peer_listen);
+    } else if (o->offset == offsetof(struct options, nodes)) {
+        buf_printf(out, "%" PRIu32, s->options->node_count);
     } else if (o->offset == offsetof(struct options, host)) {
         append_text(out, s->options->host_name);
     } else {

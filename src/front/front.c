@@ -61,6 +61,9 @@ void front_flush(struct front *f)
     f->server->steps = 0;
     front_check_budget(f);
     front_start_idle_check(f);
+    if (f->options.siblings != NULL) {
+        f->options.siblings->tell(f->options.siblings, f->server->session_count);
+    }
     /* The users may have become current since server_resume. */
     if (f->server->awaits_users && acl_is_current(&f->server->acl, env_now_us(f->env))) {
         env_timer_start(f->env, &f->again, 0);

@@ -27,6 +27,12 @@ struct front_cluster_ports {
     struct topology *topology;
 };
 
+/* Siblings count their clients together, because maxclients is a limit of their server. */
+struct front_siblings {
+    void (*tell)(struct front_siblings *s, uint64_t own_clients);
+    uint64_t (*count)(struct front_siblings *s); /* Returns the sum of what all have told. */
+};
+
 struct front_options {
     const char *listen;             /* "host:port"; borrowed */
     const char *const *listen_also; /* NULL-terminated further addresses, or NULL; borrowed */
@@ -37,6 +43,7 @@ struct front_options {
     struct front_cluster_ports cluster;
     struct front_cluster_ports cluster_tls;
     struct zk_port_options zookeeper;
+    struct front_siblings *siblings; /* borrowed; NULL without a supervisor */
 };
 
 struct front_listener {

@@ -36,13 +36,24 @@ static void refuse(struct front *f, struct env_conn *conn, const struct front_li
     env_conn_close(conn);
 }
 
+/* It tells before it counts, so two siblings cannot both give the last place away. */
+static uint64_t count_with_newcomer(const struct front *f)
+{
+    struct front_siblings *siblings = f->options.siblings;
+    if (siblings == NULL) {
+        return f->server->session_count + 1;
+    }
+    siblings->tell(siblings, f->server->session_count + 1);
+    return siblings->count(siblings);
+}
+
 static void on_accepted(struct env_listener *listener, struct env_conn *conn, const char *peer)
 {
     struct front *f = listener->owner;
     const struct front_listener *l = container_of(listener, struct front_listener, port);
     uint64_t max = server_settings(f->server)->max_clients;
     max = MIN(max, LIMIT_CONNECTIONS);
-    if (f->server->session_count >= max || f->server->is_stopping) {
+    if (count_with_newcomer(f) > max || f->server->is_stopping) {
         refuse(f, conn, l);
         return;
     }

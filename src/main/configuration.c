@@ -11,10 +11,13 @@
 #include "adapters/uv/uv_env.h"
 #include "adapters/uv/uv_log.h"
 #include "base/mem.h"
+#include "cluster/cluster.h"
 #include "cluster/identity/identity.h"
 #include "command/admin/settings_table.h"
+#include "config/options_siblings.h"
 #include "main/cores.h"
 #include "main/memory.h"
+#include "main/siblings/directories.h"
 #include "verbs/files/descriptor.h"
 #include "verbs/files/password.h"
 #include "verbs/usage.h"
@@ -119,6 +122,30 @@ static void take_maxmemory(struct configuration *c)
     }
 }
 
+static enum status count_siblings(struct configuration *c, struct error *error)
+{
+    struct options *o = &c->options;
+    char last[PATH_MAX];
+    if (o->node_count == 0) {
+        o->node_count = cores_nodes(cores_usable());
+    }
+    uint32_t found = sibling_dir_count(o->node.data_dir);
+    c->siblings = MAX(o->node_count, found);
+    if (c->siblings == 1) {
+        return STATUS_OK;
+    }
+    sibling_dir(o->node.data_dir, c->siblings - 1, last);
+    if (strlen(last) >= NODE_PATH_BYTES) {
+        return error_set(error, STATUS_INVALID, "the path of the data directory is too long");
+    }
+    if (found > o->node_count) {
+        usage_warn("--nodes is %u, so the further nodes in %s are to be drained and removed",
+                   (unsigned)o->node_count,
+                   o->node.data_dir);
+    }
+    return options_check_siblings(o, c->siblings, error);
+}
+
 bool configuration_load(struct configuration *c, int arg_count, char **args)
 {
     *c = (struct configuration){.settings = SETTINGS_DEFAULT};
@@ -142,6 +169,7 @@ bool configuration_load(struct configuration *c, int arg_count, char **args)
     }
     struct error error;
     enum status s = configuration_is_new(c) ? options_check_founder(o, &error) : STATUS_OK;
+    s = s == STATUS_OK ? count_siblings(c, &error) : s;
     if (s == STATUS_OK && o->requirepass_file != NULL) {
         s = password_read("--requirepass-file", o->requirepass_file, o->requirepass, &error);
     }
@@ -155,10 +183,11 @@ bool configuration_load(struct configuration *c, int arg_count, char **args)
     if (o->node.buffer_memory == 0) {
         o->node.buffer_memory = memory_of_buffers();
     }
-    o->node.cache_memory = o->node.cache_memory > 0 ? memory_of_wanted_cache(o->node.cache_memory)
-                                                    : memory_of_cache(1);
+    o->node.cache_memory = o->node.cache_memory > 0
+                               ? memory_of_wanted_cache(o->node.cache_memory)
+                               : o->node_count * memory_of_cache(o->node_count);
     if (o->io_threads == 0) {
-        o->io_threads = cores_io_threads(cores_usable());
+        o->io_threads = o->node_count * cores_io_threads(cores_usable() / o->node_count);
     }
     c->file = o->config != NULL ? absolute(o->config) : NULL;
     c->log_level = level_of(o->node.log_level);

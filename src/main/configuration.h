@@ -14,6 +14,7 @@ struct configuration {
     struct sources *sources;
     char *file; /* the absolute path of --config, or NULL */
     enum env_level log_level;
+    uint32_t siblings; /* --nodes, or more if the directory has nodes that are yet to leave */
 };
 
 /* Prints all errors and warnings, and returns false after an error. Always call deinit. */

@@ -16,6 +16,7 @@
 #include "main/process.h"
 #include "main/quota.h"
 #include "main/rescue.h"
+#include "main/siblings/supervisor.h"
 #include "node/node.h"
 #include "node/version.h"
 #include "store/engine.h"
@@ -27,6 +28,7 @@
 struct program {
     struct uv_env *env;
     struct node *node;
+    struct sibling *sibling; /* NULL without a supervisor */
     struct env_timer trim;
     bool is_terminated; /* by a signal */
 };
@@ -56,6 +58,15 @@ static void on_stopped(void *owner)
     uv_env_stop(program->env);
 }
 
+static void on_stop_wanted(void *owner)
+{
+    struct program *program = owner;
+    if (program->sibling != NULL) {
+        sibling_note_stop(program->sibling, !program->is_terminated);
+    }
+    node_stop(program->node, on_stopped, program);
+}
+
 static void on_signal(void *owner, int signal_number)
 {
     struct program *program = owner;
@@ -63,7 +74,7 @@ static void on_signal(void *owner, int signal_number)
         node_reload(program->node);
     } else {
         program->is_terminated = true;
-        node_stop(program->node, on_stopped, program);
+        on_stop_wanted(program);
     }
 }
 
@@ -72,12 +83,6 @@ static void trim_heap(struct env_timer *timer)
     struct program *program = container_of(timer, struct program, trim);
     large_blocks_trim();
     env_timer_start(uv_env_port(program->env), timer, LARGE_BLOCKS_TRIM_MS);
-}
-
-static void on_stop_wanted(void *owner)
-{
-    struct program *program = owner;
-    node_stop(program->node, on_stopped, program);
 }
 
 /* Opens the in-memory engine, which exists for comparisons. Its rows do not outlive the process. */
@@ -153,12 +158,21 @@ static struct node_options node_options_of(const struct configuration *c, struct
     };
 }
 
-static int run_node(struct configuration *c, bool *out_starts_over)
+static struct uv_env *create_env(const struct sibling *sibling)
+{
+    struct uv_env *env = uv_env_create();
+    if (sibling != NULL) {
+        uv_env_share(env, &sibling->sharing);
+    }
+    return env;
+}
+
+static int run_node(struct configuration *c, struct sibling *sibling, bool *out_starts_over)
 {
     const struct options *options = &c->options;
     struct addresses lists;
     struct node_options node_options = node_options_of(c, &lists);
-    struct program program = {.env = uv_env_create(), .trim.cb = trim_heap};
+    struct program program = {.env = create_env(sibling), .sibling = sibling, .trim.cb = trim_heap};
     uv_env_set_log_level(program.env, c->log_level);
     node_options.store_files = uv_env_keep_files(program.env, STORE_FILES_MIN, STORE_FILES_MAX);
     if (node_options.store_files == 0) {
@@ -171,6 +185,7 @@ static int run_node(struct configuration *c, bool *out_starts_over)
                                                      options->io_threads - 1,
                                                      options->are_io_threads_always_active);
     node_options.stop_wanted_owner = &program;
+    node_options.siblings = sibling != NULL ? &sibling->front : NULL;
     struct http_port http = {.env = program.env, .options = options};
     node_options.open_ports = http_port_open;
     node_options.open_ports_ctx = &http;
@@ -184,6 +199,9 @@ static int run_node(struct configuration *c, bool *out_starts_over)
         uv_env_on_signal(program.env, on_signal, &program);
         uv_env_catch_sighup(program.env);
         trim_heap(&program.trim);
+        if (sibling != NULL) {
+            sibling_watch(sibling, program.node);
+        }
         uv_env_run(program.env);
     }
     int exit_status = usage_exit_status(s, &error);
@@ -194,11 +212,11 @@ static int run_node(struct configuration *c, bool *out_starts_over)
     return exit_status;
 }
 
-static int run(struct configuration *c)
+static int run(struct configuration *c, struct sibling *sibling)
 {
     for (;;) {
         bool starts_over = false;
-        int exit_status = run_node(c, &starts_over);
+        int exit_status = run_node(c, sibling, &starts_over);
         if (!starts_over) {
             return exit_status;
         }
@@ -216,9 +234,11 @@ static void never_accepted(struct env_listener *listener, struct env_conn *conn,
 
 /* A node opens its ports for clients only once it has joined, and a failure then would strand it.
  */
-static enum status try_listening(const struct options *options, struct error *error)
+static enum status try_listening(const struct options *options,
+                                 const struct sibling *sibling,
+                                 struct error *error)
 {
-    struct uv_env *env = uv_env_create();
+    struct uv_env *env = create_env(sibling);
     struct env_listener listener = {.accepted = never_accepted};
     enum status s = STATUS_OK;
     const struct address_list *lists[] = {&options->listen,
@@ -236,22 +256,34 @@ static enum status try_listening(const struct options *options, struct error *er
     return s;
 }
 
+static int serve_node(struct configuration *c, struct sibling *sibling)
+{
+    const struct options *o = &c->options;
+    struct error error;
+    memory_set_heap();
+    enum status s = sibling != NULL ? sibling_prepare(sibling, &error) : STATUS_OK;
+    if (s == STATUS_NOT_FOUND) {
+        return EXIT_SUCCESS;
+    }
+    if (s == STATUS_OK && (o->join.count > 0 || o->node.is_auto_join) && !o->only_checks &&
+        configuration_is_new(c)) {
+        s = try_listening(o, sibling, &error);
+    }
+    return s == STATUS_OK ? run(c, sibling) : usage_exit_status(s, &error);
+}
+
 static int serve(struct command_line *line)
 {
     uv_block_sighup();
     if (getpid() == 1) {
         (void)signal(SIGCHLD, SIG_IGN); /* The orphans of a container would stay zombies. */
     }
-    memory_set_heap();
     quota_report_as_full_disk();
     struct configuration c;
     int exit_status = EXIT_USAGE;
     if (configuration_load(&c, line->count, line->args)) {
-        struct error error;
-        bool is_joining = (c.options.join.count > 0 || c.options.node.is_auto_join) &&
-                          !c.options.only_checks && configuration_is_new(&c);
-        enum status s = is_joining ? try_listening(&c.options, &error) : STATUS_OK;
-        exit_status = s == STATUS_OK ? run(&c) : usage_exit_status(s, &error);
+        bool is_supervised = c.siblings > 1 && !c.options.only_checks;
+        exit_status = is_supervised ? supervisor_run(&c, serve_node) : serve_node(&c, NULL);
     }
     configuration_deinit(&c);
     return exit_status;

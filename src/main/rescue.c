@@ -8,9 +8,11 @@
 #include <sys/stat.h>
 
 #include "adapters/uv/uv_env.h"
+#include "base/mem.h"
 #include "config/options_backup.h"
 #include "main/memory.h"
 #include "main/rescue_report.h"
+#include "main/siblings/directories.h"
 #include "main/work_dir.h"
 #include "verbs/files/descriptor.h"
 #include "verbs/files/key_file.h"
@@ -20,6 +22,7 @@
 
 struct job {
     struct options_rescue options;
+    char *found[OPTIONS_PATHS_MAX]; /* those of its directories that are owned */
     struct key_file key;
     struct work_dir work;
     struct error error;
@@ -46,6 +49,49 @@ static enum status check_outside(struct job *j, const char *dir)
         }
     }
     return STATUS_OK;
+}
+
+static bool is_named(const struct options_paths *dirs, const char *dir)
+{
+    struct stat wanted;
+    struct stat other;
+    for (uint32_t i = 0; i < dirs->count; i++) {
+        if (stat(dir, &wanted) == 0 && stat(dirs->path[i], &other) == 0 &&
+            other.st_dev == wanted.st_dev && other.st_ino == wanted.st_ino) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A node that is still joining has no store, and nothing to give. */
+static bool has_store(const char *dir)
+{
+    char path[PATH_MAX + sizeof "/store"];
+    struct stat about;
+    (void)snprintf(path, sizeof path, "%s/store", dir);
+    return stat(path, &about) == 0;
+}
+
+/* A server's directory stands for all its nodes. Whoever names some has chosen among them. */
+static void add_siblings(struct job *j, const char *server_dir)
+{
+    struct options_paths *dirs = &j->options.data;
+    char dir[PATH_MAX];
+    for (uint32_t i = 1; i < LIMIT_SIBLINGS; i++) {
+        sibling_dir(server_dir, i, dir);
+        if (is_named(dirs, dir)) {
+            return;
+        }
+    }
+    for (uint32_t i = 1; i < LIMIT_SIBLINGS && dirs->count < OPTIONS_PATHS_MAX; i++) {
+        sibling_dir(server_dir, i, dir);
+        if (sibling_dir_version(server_dir, i) != 0 && has_store(dir)) {
+            j->found[dirs->count] = memcpy(mem_alloc(sizeof dir), dir, sizeof dir);
+            dirs->path[dirs->count] = j->found[dirs->count];
+            dirs->count++;
+        }
+    }
 }
 
 static enum status create_work_dir(struct job *j)
@@ -147,6 +193,9 @@ int rescue_run(struct command_line *line)
     }
     usage_note_repeated(line->repeated);
     memory_set_heap();
+    for (uint32_t i = 0, named = j.options.data.count; i < named; i++) {
+        add_siblings(&j, j.options.data.path[i]);
+    }
     enum status s = create_work_dir(&j);
     if (s == STATUS_OK) {
         struct uv_env *env = uv_env_create();
@@ -155,6 +204,9 @@ int rescue_run(struct command_line *line)
         rescue_destroy(r);
         uv_env_destroy(env);
         work_dir_remove(&j.work);
+    }
+    for (uint32_t i = 0; i < j.options.data.count; i++) {
+        mem_free(j.found[i]);
     }
     return usage_exit_status(s, &j.error);
 }

@@ -478,6 +478,7 @@ static enum status start_server(struct node *node, struct error *error)
         .zookeeper.user = node->options.config.zookeeper_user,
         .zookeeper.feed = node->znode_feed,
         .zookeeper.node = node->cluster.identity.number,
+        .siblings = node->options.siblings,
     };
     struct server_options options = {
         .buffer_memory = node->options.config.buffer_memory,

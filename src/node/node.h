@@ -17,6 +17,7 @@
 
 #define NODE_OS_BYTES 256u
 
+struct front_siblings;
 struct lock_notice;
 struct map;
 struct node;
@@ -89,6 +90,7 @@ struct node_options {
     /* node_start lets the owner open its own ports, once DIR is locked. It may be NULL. */
     enum status (*open_ports)(void *ctx, struct node *node, struct tls *tls, struct error *error);
     void *open_ports_ctx;
+    struct front_siblings *siblings; /* NULL without a supervisor */
     const struct settings *settings; /* those at the start; NULL: the defaults */
     const char *config_file;         /* INFO and CONFIG only show it. It may be NULL. */
     struct evict_change maxmemory;   /* the options among maxmemory and its policy */

@@ -59,3 +59,8 @@ struct server *node_server(struct node *node)
 {
     return node->cluster.state == NODE_STATE_RUNNING ? &node->server : NULL;
 }
+
+struct cluster *node_cluster(struct node *node)
+{
+    return &node->cluster;
+}

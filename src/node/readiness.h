@@ -1,7 +1,8 @@
-/* Tells the HTTP port whether a started node can serve. */
+/* Tells the HTTP port and the supervisor whether a started node can serve. */
 #ifndef NODE_READINESS_H
 #define NODE_READINESS_H
 
+struct cluster;
 struct node;
 struct server;
 
@@ -11,5 +12,6 @@ const char *node_why_not_ready(const struct node *node);
 const char *node_why_not_started(struct node *node);
 /* Returns NULL while the node joins or stops, and so is not ready. */
 struct server *node_server(struct node *node);
+struct cluster *node_cluster(struct node *node);
 
 #endif

@@ -15,7 +15,7 @@ HEADER = ["Option", "Default", "Meaning"]
 CONNECTING = ("--connect", "--pass-file")
 
 OPTIONS_INTRODUCTION = """
-These are the options of `dougong server`, which runs one node. Only `--data` is required. The other verbs are
+These are the options of `dougong server`, which runs nodes. Only `--data` is required. The other verbs are
 described under [Command line](tools.md).
 
 ```sh

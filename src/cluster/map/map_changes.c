@@ -410,12 +410,35 @@ static void submit(struct cluster *c)
     buf_deinit(&text);
 }
 
+static bool can_propose(const struct cluster *c)
+{
+    return !c->keeper.call.is_busy && c->level >= LEVEL_MAP && c->state == NODE_STATE_RUNNING &&
+           !c->env->is_halted && c->group_count >= c->map->group_count;
+}
+
+enum status cluster_propose_removal(struct cluster *c,
+                                    uint32_t number,
+                                    bool is_forced,
+                                    struct error *error)
+{
+    if (!can_propose(c)) {
+        return STATUS_BUSY;
+    }
+    enum status s = map_remove(draft(c), number, is_forced, error);
+    if (s == STATUS_OK) {
+        submit(c);
+    } else {
+        map_destroy(c->keeper.draft);
+        c->keeper.draft = NULL;
+    }
+    return s;
+}
+
 /* A proposer may die before it tells anybody, so the leader reads the map after each entry. */
 static void run(struct cluster *c)
 {
     struct keeper *k = &c->keeper;
-    if (k->call.is_busy || c->level < LEVEL_MAP || c->state != NODE_STATE_RUNNING ||
-        c->env->is_halted || c->group_count < c->map->group_count) {
+    if (!can_propose(c)) {
         return;
     }
     const struct replica *metadata = c->groups[NODE_GROUP_METADATA].replica;

@@ -65,7 +65,9 @@ static bool is_switched(struct change *change, const struct client *client)
             change->master; /* This node has known none, so the client may be anywhere. */
         return true;
     }
-    return change->subject.number != change->master.number;
+    /* Siblings have one address, and a client would only drop its connections to call it again. */
+    return change->subject.port != change->master.port ||
+           strcmp(change->subject.host, change->master.host) != 0;
 }
 
 static bool write_switch(void *ctx, struct subscriber *subscriber, size_t index, struct buf *text)

@@ -1,6 +1,7 @@
 #include <stdio.h>
 
 #include "config/options.h"
+#include "config/options_siblings.h"
 #include "harness.h"
 #include "typed.h"
 
@@ -109,5 +110,68 @@ TEST(wrong_options_of_tls_and_passwords_are_explained)
         CHECK(complaint_about(cases[i][0]) != NULL);
         CHECK(strstr(typed.error.text, cases[i][1]) != NULL);
         CHECK(strstr(typed.error.text, "secret") == NULL);
+    }
+}
+
+static const char *complaint_about_siblings(const char *words)
+{
+    static struct error error;
+    CHECK_TEXT(complaint_about(words), NULL);
+    return options_check_siblings(&options, 3, &error) == STATUS_OK ? "" : error.text;
+}
+
+TEST(siblings_need_ports_of_their_own)
+{
+    static const char *const cases[][2] = {
+        {"--peer 127.0.0.1:65504", "sibling 3 of --nodes would get port 65536"},
+        {"--announce-cluster-port 65530", "over 65535"},
+        {"--listen-cluster-clients 127.0.0.1:7363", "port 7379, which has another use"},
+        {"--listen-cluster-clients 127.0.0.1:17411", "--peer: sibling 3"},
+        {"--http 127.0.0.1:17395", "has another use"},
+        {"--cluster 127.0.0.1:17379,127.0.0.1:17395", "another server"},
+        {"--listen 0.0.0.0:1 --insecure", "give --peer"},
+        {"--store mem", "--store mem"},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        CHECK(strstr(complaint_about_siblings(cases[i][0]), cases[i][1]) != NULL);
+    }
+    CHECK_TEXT(complaint_about_siblings("--peer 127.0.0.1:65503"), "");
+    CHECK_TEXT(complaint_about_siblings("--cluster 127.0.0.1:17379,127.0.0.2:17395"), "");
+}
+
+TEST(a_sibling_joins_the_first_and_has_its_host)
+{
+    CHECK_TEXT(complaint_about("--nodes 3 --peer a:100 --cluster a:100,a:101 --groups 4 --insecure "
+                               "--listen-peers [::]:200 --announce-cluster-port 300 "
+                               "--announce-port 400 --requirepass p --reset-default-user"),
+               NULL);
+    options_become_sibling(&options, 2, 3);
+    CHECK_TEXT(options.peer_listen, "a:132");
+    CHECK_TEXT(options.listen_peers.text[0], "[::]:232");
+    CHECK_EQ(options.node.announce_ports[ENDPOINT_CLUSTER], 332u);
+    CHECK_EQ(options.node.announce_ports[ENDPOINT_PLAIN], 400u);
+    CHECK_TEXT(options.join.text[0], "a:100");
+    CHECK_TEXT(options.host_name, "a");
+    CHECK(options.node.cluster == NULL && options.node.groups == 0);
+    CHECK(!options.node.resets_default_user);
+
+    CHECK_TEXT(complaint_about("--nodes 2 --join 127.0.0.1:7380"), NULL);
+    options_become_sibling(&options, 1, 2);
+    CHECK_TEXT(options.host_name, "127.0.0.1:17379");
+}
+
+TEST(siblings_divide_the_budgets)
+{
+    for (uint32_t index = 0; index < 4; index++) {
+        uint64_t parts = index < 2 ? 2 : 4;
+        CHECK_TEXT(
+            complaint_about("--nodes 2 --cache-memory 8mb --buffer-memory 4kb --io-threads 2"),
+            NULL);
+        options_become_sibling(&options, index, 4);
+        CHECK_EQ(options.node.cache_memory * parts, 8 * MIB);
+        CHECK_EQ(options.node.snapshot_rate * parts, 64 * MIB);
+        CHECK_EQ(options.node.buffer_memory, OPTIONS_BUFFER_MEMORY_MIN);
+        CHECK_EQ(options.node.disk_reserve, 0u);
+        CHECK_EQ(options.io_threads, 1u);
     }
 }

@@ -63,3 +63,11 @@ TEST(two_cores_get_only_the_loop)
         CHECK_EQ(cores_io_threads(cores), threads[cores]);
     }
 }
+
+TEST(four_cores_get_a_node)
+{
+    CHECK_EQ(cores_nodes(0), 1u);
+    CHECK_EQ(cores_nodes(7), 1u);
+    CHECK_EQ(cores_nodes(8), 2u);
+    CHECK_EQ(cores_nodes(1024), 32u);
+}

@@ -1,0 +1,51 @@
+/*
+ * The board is memory that a supervisor and its nodes share. Nobody waits for a lock on it, because
+ * any process may die at any moment. A row outlasts its node's process.
+ */
+#ifndef MAIN_SIBLINGS_BOARD_H
+#define MAIN_SIBLINGS_BOARD_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/limits.h"
+
+/* Supervisor and nodes look at the board this often. */
+#define BOARD_TICK_MS 100u
+#define BOARD_CACHE_LINE_BYTES 64
+
+/* New connections go to the nodes that are furthest down this list, from STOPPING on. */
+enum sibling_state {
+    SIBLING_ENDED,
+    SIBLING_WAITING, /* It can do nothing until another one runs. */
+    SIBLING_STARTING,
+    SIBLING_STOPPING,
+    SIBLING_STALLED, /* The supervisor concludes this from missing ticks. */
+    SIBLING_NOT_READY,
+    SIBLING_LEAVING, /* It is ready, but is to be removed. */
+    SIBLING_READY,
+};
+
+/* A tag is a hash of a node's id, so that it can be written at once. It is 0 for no node. */
+struct board_row {
+    _Alignas(BOARD_CACHE_LINE_BYTES) _Atomic uint64_t clients;
+    _Atomic uint64_t ticked_ms;
+    _Atomic uint64_t tag;
+    _Atomic uint64_t removed_tag; /* Another sibling has seen that this node is no member now. */
+    _Atomic enum sibling_state state;
+    _Atomic bool admits;       /* New siblings may join through it. */
+    _Atomic bool is_dismissed; /* It stops because it was removed. */
+    _Atomic bool has_stayed;   /* No removal was left over from before the server's start. */
+};
+
+struct board {
+    struct board_row rows[LIMIT_SIBLINGS];
+    _Atomic bool wants_stop; /* A client has sent SHUTDOWN. */
+};
+
+static inline bool board_is_removed(const struct board_row *row)
+{
+    return row->tag != 0 && row->tag == row->removed_tag;
+}
+
+#endif
