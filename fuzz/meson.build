@@ -3,6 +3,7 @@ fuzz_targets = {
     'acl': 'command',
     'backup': 'migrate',
     'census': 'evict',
+    'clients': 'node',
     'config': 'command',
     'doctor': 'doctor',
     'dump': 'command',
@@ -28,7 +29,8 @@ fuzz_targets = {
     'waits': 'wait',
     'zookeeper': 'node',
 }
-fuzz_helpers = {'zookeeper': files('../tests/unit/fake_env.c', '../tests/unit/fake_net.c')}
+fake_world = files('../tests/unit/fake_env.c', '../tests/unit/fake_net.c')
+fuzz_helpers = {'clients': fake_world, 'zookeeper': fake_world}
 
 # Only a build of nothing else has coverage marks. Other builds only replay the corpora.
 fuzzers = []

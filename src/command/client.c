@@ -25,6 +25,15 @@ void client_deinit(struct client *c)
     buf_deinit(&c->library_version);
 }
 
+struct tracker *client_tracker(struct client *c, struct notify *notify)
+{
+    if (c->tracker == NULL) {
+        struct tracked_client client = {c->id, &c->subscriber, &c->resp};
+        c->tracker = tracker_create(notify, &client);
+    }
+    return c->tracker;
+}
+
 /* The flag letters and their order are those of Redis. */
 static void append_flags(const struct client *c, struct buf *out)
 {

@@ -30,6 +30,13 @@ enum client_order {
     CLIENT_ORDER_DEFAULT, /* The connection has not chosen. */
 };
 
+/* This says whom commands such as CLIENT KILL and CONFIG SET reach (CLIENT SCOPE). */
+enum client_scope {
+    CLIENT_SCOPE_DEFAULT, /* The connection has not chosen. */
+    CLIENT_SCOPE_NODE,
+    CLIENT_SCOPE_CLUSTER,
+};
+
 /* A transaction command's handler asks the server to take one of these actions. */
 enum client_wish {
     CLIENT_WISH_NONE,
@@ -74,7 +81,7 @@ struct client {
     bool is_silent;    /* CLIENT REPLY OFF: no command gets a reply */
     bool is_skipping;  /* CLIENT REPLY SKIP: the current command gets no reply */
     bool will_skip;    /* CLIENT REPLY SKIP: the next command gets no reply */
-    bool is_monitor;   /* MONITOR: sees what the other clients of this node do */
+    bool is_monitor;   /* MONITOR: sees what the other clients do */
     bool is_protected; /* CLIENT NO-EVICT: others are closed first when memory is short */
     bool is_no_touch;  /* After CLIENT NO-TOUCH, commands do not count as uses of their keys. */
     bool is_multi;     /* MULTI: commands are being queued */
@@ -88,6 +95,7 @@ struct client {
     size_t names_done;
     enum client_wish wish;
     enum client_order order;
+    enum client_scope scope;
     uint32_t staleness_ms; /* CLIENT STALENESS; 0 if reads are strict */
 
     /*
@@ -122,6 +130,8 @@ static inline int64_t client_redirect(const struct client *c)
 /* `local` is borrowed and must outlive c. */
 void client_init(struct client *c, uint64_t id, const char *peer, const char *local);
 void client_deinit(struct client *c);
+/* Returns the connection's tracker, which the first call creates. */
+struct tracker *client_tracker(struct client *c, struct notify *notify);
 struct bytes client_user_name(const struct client *c);
 /* Returns the order that the connection has chosen, or else its user's, or else the node's. */
 enum client_order client_order_of(const struct client *c, const struct settings *settings);

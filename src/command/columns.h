@@ -69,6 +69,7 @@ enum command_role {
     ROLE_SELECTS,
     ROLE_SILENCES,
     ROLE_CONFIGURES,
+    ROLE_RELAYED, /* Another node may have it run here, on behalf of a client there. */
     /* A container's role holds for its subcommands (command_container_role). */
     ROLE_OF_CLIENTS,
     ROLE_OF_USERS,

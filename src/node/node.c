@@ -114,6 +114,7 @@ static void turn(void *owner)
     notify_flush(node->znode_feed);
     sentinel_flush(node->sentinel);
     pubsub_flush(node->pubsub);
+    server_flush_links(&node->server);
     cluster_sightings_tell(&node->cluster);
     peers_flush_some(node->peers, TURN_PEER_WRITES);
     server_set_memory_below(&node->server, memory_below_router(node));
@@ -429,6 +430,12 @@ static void report_slowlog(void *owner, struct buf *out)
     slowlog_report(&c->server->slowlog, c->identity.number, out);
 }
 
+static void answer_poll(void *owner, uint32_t number, struct bytes question, struct buf *out)
+{
+    const struct cluster *c = owner;
+    server_answer_poll(c->server, number, question, out);
+}
+
 static void create_catalog(struct node *node)
 {
     struct catalog_options options = {
@@ -450,6 +457,7 @@ static void create_catalog(struct node *node)
         .hot_keys = cluster_load_report_hot_keys,
         .health = node_report_health,
         .slowlog = report_slowlog,
+        .polled = answer_poll,
         .owner = &node->cluster,
     };
     scripts_init(&node->scripts, node->env, router_request_timeout_ms(node->router));
@@ -487,6 +495,7 @@ static enum status start_server(struct node *node, struct error *error)
         .waits = node->waits,
         .locker = node->locker,
         .acl = node_users_options(node),
+        .cluster = node_server_cluster(node),
     };
     struct command_server facts = {
         .info = info_write,

@@ -94,6 +94,30 @@ void node_admin_init(struct node *node)
     };
 }
 
+static bool is_member(void *owner, uint32_t number)
+{
+    const struct node *node = owner;
+    return map_has_node(node->cluster.map, number);
+}
+
+static bool is_upgraded(void *owner)
+{
+    const struct node *node = owner;
+    return node->cluster.has_started_groups && !cluster_lacks_level(&node->cluster, LEVEL_HOSTS);
+}
+
+struct server_cluster node_server_cluster(struct node *node)
+{
+    return (struct server_cluster){
+        .node = node->cluster.identity.number,
+        .start_number = node->cluster.identity.start_number,
+        .channels = &node->channels,
+        .is_member = is_member,
+        .is_upgraded = is_upgraded,
+        .owner = node,
+    };
+}
+
 void node_admin_flush(struct node *node)
 {
     if (node->is_stop_wanted) {

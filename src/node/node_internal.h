@@ -256,6 +256,7 @@ MUST_CHECK enum status node_tls_start(struct node *node, struct error *error);
 
 /* node_admin.c: command_server.admin */
 void node_admin_init(struct node *node);
+struct server_cluster node_server_cluster(struct node *node);
 /* Requests a stop at the end of this turn. Returns false if the owner does not allow that. */
 bool node_want_stop(void *owner);
 /* Carries out a pending SHUTDOWN. Call it at the end of each turn. */

@@ -79,6 +79,12 @@ static bool is_staying(void *owner, uint32_t group, uint32_t number)
     return replica != NULL && replica->wish == MAP_VOTER;
 }
 
+static bool forward(void *owner, uint64_t client_id, struct bytes keys, size_t count)
+{
+    struct node *node = owner;
+    return server_forward_invalidation(&node->server, client_id, keys, count);
+}
+
 void node_notify_create(struct node *node)
 {
     struct notify_options options = {
@@ -95,6 +101,7 @@ void node_notify_create(struct node *node)
         .catch_up = catch_up,
         .source = source,
         .is_staying = is_staying,
+        .forward = forward,
         .owner = node,
     };
     node->notify = notify_create(&options);

@@ -54,6 +54,8 @@ struct notify_options {
     uint32_t (*source)(void *owner, uint32_t group, uint32_t attempt);
     /* Returns false if any map may take that node's replica away. */
     bool (*is_staying)(void *owner, uint32_t group, uint32_t node);
+    /* Passes an invalidation to a client of another node. Returns false if that one is gone. */
+    bool (*forward)(void *owner, uint64_t client_id, struct bytes keys, size_t count);
     void *owner;
 };
 

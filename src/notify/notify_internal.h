@@ -73,6 +73,7 @@ struct tracking {
     struct list active;   /* struct tracker */
     uint64_t active_count;
     uint64_t read_last;
+    uint32_t writer_last;
     struct omap marks;        /* by key and client id */
     struct list marks_by_age; /* struct mark, least recently read first */
     struct list void_marks;

@@ -91,6 +91,9 @@ void tracker_start(struct tracker *t, unsigned mode, uint64_t redirect_id)
         list_append(&k->active, &t->link);
         k->active_count++;
     }
+    if ((mode & TRACKING_NOLOOP) != 0 && t->writer == 0 && k->writer_last < UINT32_MAX) {
+        t->writer = ++k->writer_last;
+    }
     t->mode = mode | TRACKING_ON;
     t->redirect_id = redirect_id;
 }
@@ -132,18 +135,13 @@ static void tell_broken(struct tracker *t)
 }
 
 /* As in Redis, RESP2 gets invalidations only by REDIRECT, and only as a subscriber. */
-static void transmit(struct tracker *t, struct bytes keys, size_t count)
+static void push(struct tracker *to, bool is_redirected, struct bytes keys, size_t count)
 {
-    struct tracking *k = &t->notify->tracking;
-    struct tracker *to = t->redirect_id != 0 ? tracker_find(k, t->redirect_id) : t;
-    if (to == NULL) {
-        tell_broken(t);
-        return;
-    }
+    struct tracking *k = &to->notify->tracking;
     if (*to->client.resp == 3) {
         resp_write_push(&k->frame, 3, 2);
         resp_write_bulk_text(&k->frame, "invalidate");
-    } else if (t->redirect_id != 0 && subscriber_is_active(to->client.subscriber)) {
+    } else if (is_redirected && subscriber_is_active(to->client.subscriber)) {
         resp_write_push(&k->frame, 3, 3);
         resp_write_bulk_text(&k->frame, "message");
         resp_write_bulk_text(&k->frame, "__redis__:invalidate");
@@ -157,6 +155,35 @@ static void transmit(struct tracker *t, struct bytes keys, size_t count)
         buf_append_bytes(&k->frame, keys);
     }
     deliver(to);
+}
+
+static void transmit(struct tracker *t, struct bytes keys, size_t count)
+{
+    struct notify *n = t->notify;
+    const struct notify_options *o = &n->options;
+    struct tracker *to = t->redirect_id != 0 ? tracker_find(&n->tracking, t->redirect_id) : t;
+    if (to != NULL) {
+        push(to, t->redirect_id != 0, keys, count);
+    } else if (o->forward != NULL && o->forward(o->owner, t->redirect_id, keys, count)) {
+        n->steps += PUBSUB_DELIVERY_STEPS + keys.size;
+    } else {
+        tell_broken(t);
+    }
+}
+
+void tracker_receive(struct tracker *to, struct bytes keys, size_t count)
+{
+    push(to, true, keys, count);
+}
+
+void tracking_break_redirects(struct notify *n, uint64_t first_id, uint64_t last_id)
+{
+    list_each(link, &n->tracking.active) {
+        struct tracker *t = container_of(link, struct tracker, link);
+        if (t->redirect_id >= first_id && t->redirect_id <= last_id) {
+            tell_broken(t);
+        }
+    }
 }
 
 /*
@@ -234,8 +261,7 @@ void tracker_end_read(struct tracker *t, uint64_t number, uint64_t index)
 
 uint32_t tracker_writer(const struct tracker *t)
 {
-    bool is_known = tracker_has(t, TRACKING_NOLOOP) && t->client.id <= UINT32_MAX;
-    return is_known ? (uint32_t)t->client.id : 0;
+    return tracker_has(t, TRACKING_NOLOOP) ? t->writer : 0;
 }
 
 void tracking_note_write(struct notify *n, uint32_t writer, uint64_t origin)

@@ -39,6 +39,7 @@ struct tracker {
     uint64_t marks_from; /* The marks of earlier reads are void. */
     uint64_t read_last;  /* Invalidations wait until this read is answered (NOTIFY-5). */
     uint64_t read_ended;
+    uint32_t writer; /* 0 until it first has NOLOOP */
     struct buf held; /* those invalidations */
 };
 
@@ -57,7 +58,7 @@ struct tracker *tracker_create(struct notify *n, const struct tracked_client *cl
 /* Both accept NULL. */
 void tracker_destroy(struct tracker *t);
 void tracker_stop(struct tracker *t);
-/* Turns tracking on or changes its options. The client `redirect_id` must have a tracker. */
+/* Turns tracking on or changes its options. A target on this node must have a tracker. */
 void tracker_start(struct tracker *t, unsigned mode, uint64_t redirect_id);
 
 static inline bool tracker_has(const struct tracker *t, unsigned mode)
@@ -92,6 +93,11 @@ void tracker_invalidate_all(struct tracker *t);
  * read's keys are in one group, and it has seen all entries up to that one.
  */
 void tracker_end_read(struct tracker *t, uint64_t number, uint64_t index);
+
+/* Gives a target an invalidation from another node: `count` bulk strings, or 0 for all keys. */
+void tracker_receive(struct tracker *to, struct bytes keys, size_t count);
+/* Breaks the redirects to the clients with these ids, without waiting for an invalidation. */
+void tracking_break_redirects(struct notify *n, uint64_t first_id, uint64_t last_id);
 
 /* Returns the number by which the tracker's writes are known for NOLOOP, or 0 for none. */
 uint32_t tracker_writer(const struct tracker *t);

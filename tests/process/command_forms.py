@@ -48,6 +48,7 @@ FORMS = {
     "client|no-evict": "on",
     "client|no-touch": "on",
     "client|order": "key",
+    "client|scope": "CLUSTER",
     "client|staleness": "0",
     "client|reply": "on",
     "client|setinfo": "lib-name forms",

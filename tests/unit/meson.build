@@ -253,6 +253,7 @@ unit_tests = {
     'verbs': ['key_file', 'show'],
     'main': ['cores', 'large_blocks'],
     'sim': [
+        'connections',
         'disk',
         'evicted_lists',
         'far_apart',

@@ -1,9 +1,6 @@
-/* CLIENT and MONITOR. They cover only the connections of this node. */
-#include <stdlib.h>
-
+/* CLIENT and MONITOR. A handler does this node's part, and relays the rest. */
 #include "base/assert.h"
 #include "base/level.h"
-#include "base/mem.h"
 #include "command/admin/admin.h"
 #include "command/admin/client_filter.h"
 #include "command/admin/client_name.h"
@@ -24,6 +21,7 @@ static enum command_result client_no_touch_run(struct command_call *call);
 static enum command_result client_order_run(struct command_call *call);
 static enum command_result client_pause_run(struct command_call *call);
 static enum command_result client_reply_run(struct command_call *call);
+static enum command_result client_scope_run(struct command_call *call);
 static enum command_result client_setname_run(struct command_call *call);
 static enum command_result client_staleness_run(struct command_call *call);
 static enum command_result client_unblock_run(struct command_call *call);
@@ -93,6 +91,8 @@ static const char *const help_lines[] = {
     "    Will not touch LRU/LFU stats when this mode is on.",
     "ORDER [KEY|STRICT]",
     "    Keep the order of pipelined commands for each key, or for all. Or report which.",
+    "SCOPE [CLUSTER|NODE]",
+    "    Let CLIENT LIST, KILL, PAUSE, MONITOR, CONFIG SET etc. reach all nodes, or this one.",
     "STALENESS [<milliseconds>]",
     "    Let reads be that old, so that the nearest replica answers; 0 ends it. Or report it.",
     NULL,
@@ -155,6 +155,7 @@ static const struct command client_subcommands[] = {
     },
     {
         .name = "kill",
+        .role = ROLE_RELAYED,
         CLIENT_COMMAND(COMMAND_ADMIN),
         .handler = client_kill_run,
         .arity = -3,
@@ -230,6 +231,17 @@ static const struct command client_subcommands[] = {
         .summary = "Instruct the server whether to reply to commands",
     },
     {
+        .name = "scope",
+        .ignores_pause = true,
+        CLIENT_COMMAND(0),
+        .handler = client_scope_run,
+        .arity = -2,
+        .syntax = "[CLUSTER | NODE]",
+        .since = "7.0.0",
+        .complexity = "O(1)",
+        .summary = "Choose or report which nodes the commands about clients and settings reach",
+    },
+    {
         .name = "setname",
         CLIENT_COMMAND(0),
         .handler = client_setname_run,
@@ -273,6 +285,7 @@ static const struct command client_subcommands[] = {
     },
     {
         .name = "unblock",
+        .role = ROLE_RELAYED,
         CLIENT_COMMAND(COMMAND_ADMIN),
         .handler = client_unblock_run,
         .arity = -3,
@@ -327,9 +340,6 @@ const struct command command_table_client[] = {
     },
     {.name = NULL},
 };
-
-/* A line of CLIENT LIST (addresses, names and numbers) fits into this size. */
-#define CLIENT_LINE_BYTES_MAX (3u * KIB)
 
 /* ---- the caller's connection ----------------------------------------------------------------- */
 
@@ -453,6 +463,7 @@ static enum command_result monitor_run(struct command_call *call)
         return COMMAND_DONE; /* no reply, as in Redis */
     }
     call->client->is_monitor = true;
+    command_relay(call, (struct relay_order){.kind = RELAY_MONITOR});
     return command_ok(call);
 }
 
@@ -473,50 +484,47 @@ static enum command_result client_info_run(struct command_call *call)
     return COMMAND_DONE;
 }
 
-/* Lists all connections, oldest first and therefore sorted by id. */
-struct listing {
-    struct client **clients;
-    size_t count;
-    struct buf text;
-};
-
-static bool gather_one(void *ctx, struct client *client)
+static enum command_result client_scope_run(struct command_call *call)
 {
-    struct listing *listing = ctx;
-    listing->clients[listing->count++] = client;
-    return listing->count < LIMIT_CONNECTIONS;
-}
-
-static int compare_id(const void *id, const void *client)
-{
-    uint64_t wanted = *(const uint64_t *)id;
-    uint64_t found = (*(struct client *const *)client)->id;
-    return wanted < found ? -1 : wanted > found;
+    if (call->arg_count == 2) {
+        const struct command_clients *clients = clients_of(call);
+        bool is_cluster = clients->has_cluster_scope(clients->owner, call->client);
+        resp_write_bulk_text(call->reply, is_cluster ? "cluster" : "node");
+        return COMMAND_DONE;
+    }
+    bool is_node = bytes_equal_nocase(call->args[2], "node");
+    if (call->arg_count > 3 || (!is_node && !bytes_equal_nocase(call->args[2], "cluster"))) {
+        return command_fail(call, ERROR_SYNTAX);
+    }
+    call->client->scope = is_node ? CLIENT_SCOPE_NODE : CLIENT_SCOPE_CLUSTER;
+    return command_ok(call);
 }
 
 /* Describes the connections in the order of the given ids, skipping unknown ids. */
-static bool list_ids(struct command_call *call, struct listing *l)
+static bool list_ids(struct command_call *call, struct buf *text)
 {
     for (size_t i = 3; i < call->arg_count; i++) {
         int64_t id = 0;
         if (!bytes_to_i64(call->args[i], &id)) {
             return argument_refuse(call, "ERR Invalid client ID");
         }
-        uint64_t key = (uint64_t)id;
-        struct client **found =
-            bsearch(&key, l->clients, l->count, sizeof(struct client *), compare_id);
-        if (id > 0 && found != NULL && buf_room(&l->text) >= CLIENT_LINE_BYTES_MAX) {
-            client_describe(*found, &l->text);
+        if (buf_room(text) < CLIENT_LINE_BYTES_MAX) {
+            return argument_refuse(call, CLIENT_LIST_TOO_LONG);
+        }
+        const struct client *found = client_find(clients_of(call), (uint64_t)id);
+        if (found != NULL) {
+            client_describe(found, text);
         }
     }
+    command_relay(call, (struct relay_order){.kind = RELAY_LIST_IDS});
     return true;
 }
 
-static bool list_wanted(struct command_call *call, struct listing *l)
+static bool list_wanted(struct command_call *call, struct buf *text)
 {
     enum client_type type = CLIENT_TYPE_ANY;
     if (call->arg_count >= 4 && bytes_equal_nocase(call->args[2], "id")) {
-        return list_ids(call, l);
+        return list_ids(call, text);
     }
     if (call->arg_count == 4 && bytes_equal_nocase(call->args[2], "type")) {
         if (!client_type_read(call, call->args[3], &type)) {
@@ -525,28 +533,19 @@ static bool list_wanted(struct command_call *call, struct listing *l)
     } else if (call->arg_count != 2) {
         return argument_refuse(call, ERROR_SYNTAX);
     }
-    for (size_t i = 0; i < l->count; i++) {
-        if (client_has_type(l->clients[i], type)) {
-            client_describe(l->clients[i], &l->text);
-        }
-    }
+    uint64_t cursor = client_list_page(clients_of(call), type, 0, text);
+    command_relay(call, (struct relay_order){RELAY_LIST, .cursor = cursor, .type = (uint8_t)type});
     return true;
 }
 
 static enum command_result client_list_run(struct command_call *call)
 {
-    const struct command_clients *clients = clients_of(call);
-    struct listing listing = {
-        .clients = mem_alloc(sizeof(struct client *) * LIMIT_CONNECTIONS),
-    };
-    clients->each(clients->owner, gather_one, &listing);
-    buf_init(&listing.text, (size_t)CLIENT_LINE_BYTES_MAX * LIMIT_CONNECTIONS);
-    bool is_right = list_wanted(call, &listing);
+    struct buf text = buf_empty(LIMIT_REPLY_VALUES_BYTES);
+    bool is_right = list_wanted(call, &text);
     if (is_right) {
-        resp_write_verbatim(call->reply, call->resp, "txt", buf_bytes(&listing.text));
+        resp_write_verbatim(call->reply, call->resp, "txt", buf_bytes(&text));
     }
-    buf_deinit(&listing.text);
-    mem_free(listing.clients);
+    buf_deinit(&text);
     return is_right ? COMMAND_DONE : COMMAND_ERROR;
 }
 
@@ -569,7 +568,7 @@ static bool kill_one(void *ctx, struct client *client)
             clients->kill(clients->owner, client);
         }
     }
-    return true;
+    return k->filter.id == 0;
 }
 
 static enum command_result client_kill_run(struct command_call *call)
@@ -579,7 +578,8 @@ static enum command_result client_kill_run(struct command_call *call)
         return COMMAND_ERROR;
     }
     const struct command_clients *clients = clients_of(call);
-    clients->each(clients->owner, kill_one, &k);
+    clients->each(clients->owner, (uint64_t)k.filter.id, kill_one, &k);
+    command_relay(call, (struct relay_order){RELAY_COUNT, .client_id = (uint64_t)k.filter.id});
     bool is_old_form = call->arg_count == 3;
     if (!is_old_form) {
         return command_integer(call, k.count);
@@ -602,6 +602,9 @@ static enum command_result client_pause_run(struct command_call *call)
     }
     const struct command_clients *clients = clients_of(call);
     clients->pause(clients->owner, (uint64_t)timeout_ms, is_all);
+    command_relay(
+        call,
+        (struct relay_order){RELAY_PAUSE, .pause_ms = (uint64_t)timeout_ms, .pauses_all = is_all});
     return command_ok(call);
 }
 
@@ -609,6 +612,7 @@ static enum command_result client_unpause_run(struct command_call *call)
 {
     const struct command_clients *clients = clients_of(call);
     clients->unpause(clients->owner);
+    command_relay(call, (struct relay_order){.kind = RELAY_UNPAUSE});
     return command_ok(call);
 }
 
@@ -629,5 +633,8 @@ static enum command_result client_unblock_run(struct command_call *call)
     struct client *client = client_find(clients, (uint64_t)id);
     const char *error = is_error ? "UNBLOCKED client unblocked via CLIENT UNBLOCK" : NULL;
     bool was_blocked = client != NULL && clients->unblock(clients->owner, client, error);
+    if (id > 0) {
+        command_relay(call, (struct relay_order){RELAY_COUNT, .client_id = (uint64_t)id});
+    }
     return command_integer(call, was_blocked ? 1 : 0);
 }

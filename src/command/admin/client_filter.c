@@ -113,16 +113,47 @@ struct search {
     struct client *found;
 };
 
-static bool is_other(void *ctx, struct client *client)
+static bool take_first(void *ctx, struct client *client)
 {
     struct search *s = ctx;
     s->found = client->id == s->id ? client : NULL;
-    return s->found == NULL;
+    return false;
 }
 
 struct client *client_find(const struct command_clients *clients, uint64_t id)
 {
     struct search search = {.id = id};
-    clients->each(clients->owner, is_other, &search);
+    clients->each(clients->owner, id, take_first, &search);
     return search.found;
+}
+
+struct page {
+    enum client_type type;
+    struct buf *text;
+    size_t size_max;
+    unsigned visits;
+    uint64_t next_id;
+};
+
+static bool list_one(void *ctx, struct client *client)
+{
+    struct page *p = ctx;
+    if (p->visits++ == CLIENT_PAGE_VISITS || p->text->size >= p->size_max) {
+        p->next_id = client->id;
+        return false;
+    }
+    if (client_has_type(client, p->type)) {
+        client_describe(client, p->text);
+    }
+    return true;
+}
+
+uint64_t client_list_page(const struct command_clients *clients,
+                          enum client_type type,
+                          uint64_t first_id,
+                          struct buf *out)
+{
+    struct page page = {.type = type, .text = out, .size_max = out->size + CLIENT_PAGE_BYTES};
+    clients->each(clients->owner, first_id, list_one, &page);
+    return page.next_id;
 }

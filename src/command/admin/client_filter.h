@@ -35,4 +35,18 @@ bool client_filter_fits(const struct client_filter *f,
 /* Returns NULL if no connection of this node has the id. */
 struct client *client_find(const struct command_clients *clients, uint64_t id);
 
+/* A line of CLIENT LIST (addresses, names and numbers) fits into this size. */
+#define CLIENT_LINE_BYTES_MAX (3u * KIB)
+/* A page of CLIENT LIST is the work of one turn. It ends once it has reached either of these. */
+#define CLIENT_PAGE_VISITS 4096u
+#define CLIENT_PAGE_BYTES (768u * KIB)
+#define CLIENT_LIST_TOO_LONG                                                                       \
+    "ERR the list of clients is too long for one reply; narrow it by TYPE, ID or CLIENT SCOPE "    \
+    "NODE"
+/* Appends a page of lines. Returns the first id of the next page, or 0 after the last. */
+uint64_t client_list_page(const struct command_clients *clients,
+                          enum client_type type,
+                          uint64_t first_id,
+                          struct buf *out);
+
 #endif

@@ -1,6 +1,7 @@
 #include "command/admin/client_tracking.h"
 
 #include "command/admin/client_filter.h"
+#include "command/admin/clients.h"
 #include "command/argument.h"
 #include "command/pubsub.h"
 #include "protocol/resp_writer.h"
@@ -10,7 +11,8 @@
 
 struct options {
     unsigned mode;
-    struct client *target;
+    uint64_t target_id;
+    struct client *target; /* NULL if it is a client of another node */
     struct bytes prefixes[LIMIT_CLIENT_PREFIXES];
     size_t prefix_count; /* may be more than were kept */
     bool has_long_prefix;
@@ -34,20 +36,46 @@ bool command_listens(const struct command *command, const struct bytes *args, si
     return false;
 }
 
+uint64_t command_redirect_id(const struct command *command,
+                             const struct bytes *args,
+                             size_t arg_count)
+{
+    int64_t id = 0;
+    for (size_t i = 3; command->handler == client_tracking_run && i + 1 < arg_count; i++) {
+        if (bytes_equal_nocase(args[i], "redirect")) {
+            return bytes_to_i64(args[i + 1], &id) ? (uint64_t)id : 0;
+        }
+        i += bytes_equal_nocase(args[i], "prefix") ? 1 : 0;
+    }
+    return 0;
+}
+
 /* ---- options --------------------------------------------------------------------------------- */
 
 /* This and the following functions return the text of an error, or NULL. */
 static const char *read_target(struct command_call *call, struct bytes text, struct options *o)
 {
     int64_t id = 0;
-    if (o->target != NULL) {
+    if (o->target_id != 0) {
         return "ERR A client can only redirect to a single other client";
     }
     if (!bytes_to_i64(text, &id)) {
         return ERROR_NOT_AN_INTEGER;
     }
-    o->target = client_find(call->server->clients, (uint64_t)id);
-    return o->target != NULL ? NULL : "ERR The client ID you want redirect to does not exist";
+    const struct command_clients *clients = call->server->clients;
+    o->target_id = (uint64_t)id;
+    o->target = client_find(clients, o->target_id);
+    if (o->target != NULL) {
+        return NULL;
+    }
+    enum redirect_target found = clients->find_target(clients->owner, call->client, o->target_id);
+    bool is_needed = bytes_equal_nocase(call->args[2], "on") && !call->client->is_executing;
+    if (found == REDIRECT_UNKNOWN && is_needed) {
+        return "TRYAGAIN the node of the client to redirect to does not answer; nothing was "
+               "changed";
+    }
+    return found != REDIRECT_MISSING ? NULL
+                                     : "ERR The client ID you want redirect to does not exist";
 }
 
 static unsigned mode_of(struct bytes word)
@@ -146,22 +174,13 @@ static bool prefixes_fit(struct command_call *call, struct tracker *t, const str
 
 /* ---- the commands ---------------------------------------------------------------------------- */
 
-static struct tracker *tracker_of(struct command_call *call, struct client *c)
-{
-    if (c->tracker == NULL) {
-        struct tracked_client client = {c->id, &c->subscriber, &c->resp};
-        c->tracker = tracker_create(call->server->notify, &client);
-    }
-    return c->tracker;
-}
-
 static enum command_result turn_on(struct command_call *call, const struct options *o)
 {
     if (call->client->is_executing) {
         /* The reads of the transaction have run already, and nobody has marked their keys. */
         return command_fail(call, "ERR tracking cannot be turned on inside a transaction");
     }
-    struct tracker *t = tracker_of(call, call->client);
+    struct tracker *t = client_tracker(call->client, call->server->notify);
     bool is_bcast = (o->mode & TRACKING_BCAST) != 0;
     const char *error = check_mode(t, o);
     if (error != NULL) {
@@ -170,7 +189,10 @@ static enum command_result turn_on(struct command_call *call, const struct optio
     if (is_bcast && !prefixes_fit(call, t, o)) {
         return COMMAND_ERROR;
     }
-    tracker_start(t, o->mode, o->target != NULL ? tracker_of(call, o->target)->client.id : 0);
+    if (o->target != NULL) {
+        (void)client_tracker(o->target, call->server->notify);
+    }
+    tracker_start(t, o->mode, o->target_id);
     for (size_t i = 0; i < o->prefix_count; i++) {
         tracker_add_prefix(t, o->prefixes[i]);
     }

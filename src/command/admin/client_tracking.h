@@ -11,5 +11,9 @@ enum command_result client_trackinginfo_run(struct command_call *call);
 
 /* Returns whether the command makes its client listen to changes of keys (NOTIFY-2). */
 bool command_listens(const struct command *command, const struct bytes *args, size_t arg_count);
+/* Returns the id behind the REDIRECT of a CLIENT TRACKING, and otherwise 0. */
+uint64_t command_redirect_id(const struct command *command,
+                             const struct bytes *args,
+                             size_t arg_count);
 
 #endif

@@ -5,6 +5,7 @@
 #include "base/glob.h"
 #include "base/level.h"
 #include "command/admin/admin.h"
+#include "command/admin/clients.h"
 #include "command/admin/settings_table.h"
 #include "command/argument.h"
 #include "command/command.h"
@@ -58,6 +59,7 @@ static const struct command config_subcommands[] = {
     },
     {
         ROW("resetstat", resetstat_run, 2, "2.0.0"),
+        .role = ROLE_RELAYED,
         .complexity = "O(1)",
         .summary = "Reset the stats returned by INFO",
     },
@@ -364,6 +366,7 @@ static enum command_result set_run(struct command_call *call)
             call->client->has_subscribed = true; /* The reply waits for the other nodes. */
         }
     }
+    command_relay(call, (struct relay_order){.kind = RELAY_SETTINGS});
     return command_ok(call);
 }
 
@@ -373,6 +376,7 @@ static enum command_result resetstat_run(struct command_call *call)
 {
     const struct command_admin *admin = admin_of(call);
     admin->reset_stats(admin->owner);
+    command_relay(call, (struct relay_order){.kind = RELAY_RUN});
     return command_ok(call);
 }
 

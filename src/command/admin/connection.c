@@ -166,6 +166,7 @@ static enum command_result reset_run(struct command_call *call)
     c->is_monitor = false;
     c->is_no_touch = false;
     c->order = CLIENT_ORDER_DEFAULT;
+    c->scope = CLIENT_SCOPE_DEFAULT;
     c->staleness_ms = 0;
     c->wish = CLIENT_WISH_FORGET;
     buf_clear(&c->name, 0);

@@ -76,6 +76,7 @@ static const struct command slowlog_subcommands[] = {
         .name = "reset",
         SLOWLOG_COMMAND,
         .handler = slowlog_reset_run,
+        .role = ROLE_RELAYED,
         .arity = 2,
         .since = "2.2.12",
         .complexity = "O(N) where N is the number of entries in the slowlog",
@@ -164,6 +165,7 @@ static const struct command latency_subcommands[] = {
         .name = "reset",
         LATENCY_COMMAND,
         .handler = latency_reset_run,
+        .role = ROLE_RELAYED,
         .arity = -2,
         .syntax = "[event ...]",
         .since = "2.8.13",
@@ -226,6 +228,7 @@ static enum command_result slowlog_len_run(struct command_call *call)
 static enum command_result slowlog_reset_run(struct command_call *call)
 {
     slowlog_clear(slowlog_of(call));
+    command_relay(call, (struct relay_order){.kind = RELAY_RUN});
     return command_ok(call);
 }
 
@@ -302,6 +305,7 @@ static enum command_result latency_reset_run(struct command_call *call)
             count++;
         }
     }
+    command_relay(call, (struct relay_order){.kind = RELAY_RUN});
     return command_integer(call, count);
 }
 

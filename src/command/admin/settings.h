@@ -1,6 +1,6 @@
 /*
- * The settings that can change at run time. All but event_flags apply to this node only, and none
- * is saved. There is no change notification, so code reads a field each time it needs it.
+ * The settings that can change at run time. None is saved, but nodes tell each other (CONN-4).
+ * There is no change notification, so code reads a field each time it needs it.
  */
 #ifndef COMMAND_ADMIN_SETTINGS_H
 #define COMMAND_ADMIN_SETTINGS_H

@@ -371,6 +371,18 @@ bool catalog_prepare(struct catalog *c,
     return resume(r->routine);
 }
 
+bool catalog_poll_start(struct catalog *c, struct catalog_poll *poll)
+{
+    if (c->is_stopped || c->routine_count >= ROUTINES_MAX) {
+        return false;
+    }
+    struct catalog_routine *routine = routine_create(c, catalog_run_poll);
+    routine->request = &poll->request;
+    poll->request.routine = routine;
+    env_timer_start(c->options.env, &routine->timer, 0);
+    return true;
+}
+
 void catalog_cancel(struct catalog_request *r)
 {
     if (r->routine != NULL) {

@@ -41,6 +41,8 @@ struct catalog_options {
     void (*health)(void *owner, struct buf *out);
     /* Writes this node's share of DOUGONG SLOWLOG. It may be NULL. */
     void (*slowlog)(void *owner, struct buf *out);
+    /* Writes the answer to a poll of that node. It may be NULL. */
+    void (*polled)(void *owner, uint32_t node, struct bytes question, struct buf *out);
     void *owner;
 };
 
@@ -104,6 +106,21 @@ static inline bool catalog_changes_libraries(const struct command *command)
 }
 /* Returns what the runners of functions need. It lives as long as the catalog. */
 struct functions *catalog_functions(struct catalog *c);
+
+/* With a poll, the sessions put questions of their own to other nodes (LEVEL_HOSTS). */
+struct catalog_poll {
+    struct catalog_request request; /* The caller sets `done`, and may cancel it. */
+    /* Runs as a routine, from a later turn on. Only this may call the last two functions below. */
+    void (*run)(struct catalog_poll *poll);
+    void (*answered)(struct catalog_poll *poll, uint32_t node, struct bytes answer);
+};
+
+/* Returns false if the node stops, or has too many routines. */
+MUST_CHECK bool catalog_poll_start(struct catalog *c, struct catalog_poll *poll);
+/* Returns false if the question cannot be sent. */
+MUST_CHECK bool catalog_poll_ask(struct catalog_poll *poll, uint32_t node, struct bytes question);
+/* Waits for an answer, or for this time. After false the poll may be freed, and `run` must end. */
+MUST_CHECK bool catalog_poll_wait(struct catalog_poll *poll, uint64_t ms);
 
 /* These are shown by INFO. */
 struct catalog_counts {

@@ -79,6 +79,7 @@ enum catalog_question {
     /* These two are those of a download (LEVEL_LINKS). The second gets no answer. */
     CATALOG_SECTION = 14,
     CATALOG_SECTION_TAKEN = 15,
+    CATALOG_POLL = 16, /* Only the sessions know what it asks (LEVEL_HOSTS). */
 };
 
 /*
@@ -242,6 +243,7 @@ void catalog_answer_late(struct catalog *c,
                          uint32_t node,
                          uint64_t correlation_id,
                          struct bytes text);
+void catalog_run_poll(struct catalog_routine *routine);
 void catalog_kill(struct catalog_routine *routine);
 /* These prepare a command with a bulk string for the answer of each node. */
 void catalog_hot_keys(struct catalog_routine *routine);

@@ -93,6 +93,7 @@ static bool answer(struct catalog *c,
     case CATALOG_CHUNK: /* catalog_serve_chunks has refused these. */
     case CATALOG_SECTION:
     case CATALOG_SECTION_TAKEN:
+    case CATALOG_POLL:
         return false;
     }
     return false; /* The question is of a newer build. */
@@ -135,6 +136,13 @@ static bool is_answered(const struct catalog_routine *routine)
            (routine->has_yes && routine->run == catalog_pull);
 }
 
+/* Returns NULL once the poll is cancelled. */
+static struct catalog_poll *poll_of(const struct catalog_routine *routine)
+{
+    struct catalog_request *r = routine->request;
+    return r != NULL ? container_of(r, struct catalog_poll, request) : NULL;
+}
+
 static void take_answer(struct catalog *c,
                         uint32_t node,
                         uint64_t correlation_id,
@@ -145,6 +153,14 @@ static void take_answer(struct catalog *c,
         struct catalog_routine *routine = container_of(link, struct catalog_routine, link);
         if (routine->correlation_id != correlation_id || correlation_id == 0) {
             continue;
+        }
+        if (routine->run == catalog_run_poll) {
+            struct catalog_poll *poll = poll_of(routine);
+            if (poll != NULL) {
+                poll->answered(poll, node, text);
+            }
+            routine_wake(routine);
+            return;
         }
         ensure(routine->awaited > 0);
         routine->awaited--;
@@ -188,6 +204,11 @@ static enum status on_received(struct channel *channel, uint32_t node, struct by
     }
     if (question == 0) {
         take_answer(c, node, reply.correlation_id, is_yes, d.rest);
+    } else if (question == CATALOG_POLL && c->options.polled != NULL) {
+        buf_clear(&c->report, 0);
+        c->options.polled(c->options.owner, node, d.rest, &c->report);
+        reply.body = buf_bytes(&c->report);
+        (void)send_to(c, node, reply);
     } else if (!catalog_serve_chunks(c,
                                      node,
                                      (enum catalog_question)question,
@@ -319,4 +340,29 @@ void catalog_health(struct catalog_routine *routine)
 void catalog_slowlog(struct catalog_routine *routine)
 {
     routine_gather(routine, CATALOG_SLOWLOG);
+}
+
+/* ---- polls ----------------------------------------------------------------------------------- */
+
+void catalog_run_poll(struct catalog_routine *routine)
+{
+    struct catalog_poll *poll = poll_of(routine);
+    if (poll != NULL) {
+        routine->correlation_id = env_random(routine->catalog->options.env) | 1;
+        poll->run(poll);
+        routine->correlation_id = 0;
+    }
+}
+
+bool catalog_poll_ask(struct catalog_poll *poll, uint32_t node, struct bytes question)
+{
+    struct catalog_routine *routine = poll->request.routine;
+    return channel_level(&routine->catalog->channel, node) >= LEVEL_HOSTS &&
+           catalog_ask(routine->catalog, node, CATALOG_POLL, routine->correlation_id, question);
+}
+
+bool catalog_poll_wait(struct catalog_poll *poll, uint64_t ms)
+{
+    struct catalog_routine *routine = poll->request.routine;
+    return routine_sleep(routine, ms) && routine->request != NULL;
 }

@@ -12,13 +12,25 @@ const struct settings *server_settings(const struct server *s)
 
 /* ---- CLIENT LIST, KILL and UNBLOCK ----------------------------------------------------------- */
 
-static void each_client(void *owner, bool (*fn)(void *ctx, struct client *client), void *ctx)
+struct session *server_find_session(const struct server *s, uint64_t id)
+{
+    struct session *session = omap_get_pointer(&s->by_id, id_key(&(struct id_key){0}, id));
+    return session != NULL && !session->is_closing ? session : NULL;
+}
+
+static void each_client(void *owner,
+                        uint64_t first_id,
+                        bool (*fn)(void *ctx, struct client *client),
+                        void *ctx)
 {
     struct server *s = owner;
     uint64_t now_us = env_now_us(s->env);
+    const struct omap_node *at = NULL;
+    struct omap_item item;
+    bool has_item = omap_seek_at(&s->by_id, id_key(&(struct id_key){0}, first_id), &at, &item);
     /* closed() is called later, so no connection is freed during this loop. */
-    list_each(link, &s->sessions) {
-        struct session *session = session_of(link);
+    for (; has_item; has_item = omap_next(&s->by_id, &at, &item)) {
+        struct session *session = omap_pointer_of(&item);
         if (!session->is_closing) {
             session_measure(session, now_us);
             if (!fn(ctx, &session->client)) {

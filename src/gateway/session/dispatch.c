@@ -95,9 +95,17 @@ void session_run_handler(struct session *session, const struct txn_command *c, s
 void session_finish_local(struct session_request *r)
 {
     struct session *session = r->session;
-    uint64_t sleep_us = session->client.sleep_us;
-    session->client.sleep_us = 0;
     session_pubsub_note(r);
+    if (session->relay == NULL || !session_relay_start(r)) {
+        uint64_t sleep_us = session->client.sleep_us;
+        session->client.sleep_us = 0;
+        session_finish_after(r, sleep_us);
+    }
+}
+
+void session_finish_after(struct session_request *r, uint64_t sleep_us)
+{
+    struct session *session = r->session;
     if (sleep_us > 0) {
         /* DEBUG SLEEP delays only this session, whereas in Redis it blocks the whole server. */
         uint64_t sleep_ms = sleep_us / MS_US + (sleep_us % MS_US > 0 ? 1 : 0);
@@ -123,7 +131,7 @@ static bool run_local(struct session_request *r, const struct txn_command *c)
     }
     r->starts_monitor = session->client.is_monitor && !was_monitor;
     if (was_monitor && !session->client.is_monitor) {
-        list_remove(&session->monitor_link);
+        session_monitor_stop(session);
     }
     apply_client_modes(r);
     if (next == SESSION_MULTI_ANSWERED) {
@@ -155,7 +163,7 @@ static bool run_locker(struct session_request *r, const struct txn_command *c)
 static bool may_give(const struct session *session, const struct command *command)
 {
     return session->command_bytes >= ROUTER_LARGE_BYTES && (command->flags & COMMAND_SCRIPT) == 0 &&
-           list_is_empty(&session->server->monitors);
+           !server_is_monitored(session->server);
 }
 
 void session_fill_route(struct session_request *r,
@@ -491,6 +499,9 @@ static enum admission admit(struct session_request *r,
         (is_of_pubsub(session, c->command) && session_pubsub_awaits_work_queue(session))) {
         return ADMISSION_WAITS;
     }
+    if (listens && session_awaits_target(session, c)) {
+        return ADMISSION_WAITS;
+    }
     session_audit(session, c);
     return ADMISSION_GRANTED;
 }
@@ -538,6 +549,7 @@ static bool admit_and_start(struct session_request *r, const struct txn_command 
     if (admission == ADMISSION_REFUSED) {
         session_forget_password(session);
         session->pubsub.ticket = 0;
+        session_relay_end(session);
         return reject(r, c);
     }
     bool needs_catalog = stand_in != NULL || (c->command->flags & COMMAND_PREPARED) != 0;

@@ -238,6 +238,7 @@ static void write_replies(struct session_exec *e)
                 append_next(r, c->command, &replies); /* Their messages still count. */
             }
             write_too_large(&r->reply);
+            session_relay_mute(r->session);
             return;
         } else {
             run_local(r->session, c, &r->reply);
@@ -449,7 +450,7 @@ enum session_multi_next session_exec_start(struct session_request *r)
     take_over(e, &session->multi);
     session_multi_forget(session);
     bool is_tracking = tracker_has(session->client.tracker, TRACKING_ON);
-    if (e->keyed == 0 || is_tracking || !list_is_empty(&session->server->monitors)) {
+    if (e->keyed == 0 || is_tracking || server_is_monitored(session->server)) {
         multi_queue_list(&e->queue, e->commands, e->args); /* These cannot wait for the portions. */
         show_to_monitors(e);
     }

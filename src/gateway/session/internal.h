@@ -2,6 +2,7 @@
 #ifndef GATEWAY_SESSION_INTERNAL_H
 #define GATEWAY_SESSION_INTERNAL_H
 
+#include "base/endian.h"
 #include "command/admin/login.h"
 #include "command/rights.h"
 #include "gateway/session/session.h"
@@ -53,6 +54,8 @@ void session_on_routed(struct router_request *route);
 void session_run_handler(struct session *session, const struct txn_command *c, struct buf *reply);
 /* Finishes a request whose reply is complete, now or after the sleep that it asked for. */
 void session_finish_local(struct session_request *r);
+/* Does the part of that which follows a relay. */
+void session_finish_after(struct session_request *r, uint64_t sleep_us);
 
 /* admission.c */
 #define SESSION_NO_MAJORITY "CLUSTERDOWN this node does not reach a majority of group 0"
@@ -100,7 +103,6 @@ MUST_CHECK bool session_lock_read(struct session_request *r,
 void session_lock(struct session_request *r,
                   const struct lock_order *order,
                   const struct txn_command *c);
-void session_lock_deinit(struct session *session);
 
 /* blocking.c */
 static inline struct txn_command session_blocked_command(const struct session *session)
@@ -217,7 +219,14 @@ void session_forget(struct session_request *r);
 void session_finish(struct session_request *r, uint64_t now_us);
 
 /* monitor.c */
+static inline bool server_is_monitored(const struct server *s)
+{
+    return !list_is_empty(&s->monitors) || s->monitoring_nodes > 0;
+}
 void session_monitor_start(struct session *session);
+void session_monitor_stop(struct session *session);
+/* Shows a whole line of another node to the monitors of the cluster. */
+void server_monitor_show(struct server *s, struct bytes line);
 /* Shows a call of a script to the monitors. It closes none before the end of the turn. */
 void session_monitor_feed_line(struct server *s, struct bytes text);
 /* Shows a command of `from` to the monitors. May close any monitor, including `from`. */
@@ -225,6 +234,40 @@ void session_monitor_feed(struct session *from, const struct txn_command *c);
 
 /* clients.c */
 void server_clients_init(struct server *s);
+/* Returns the client of this node with that id, or NULL if there is none or it is closing. */
+struct session *server_find_session(const struct server *s, uint64_t id);
+
+struct id_key {
+    uint8_t bytes[sizeof(uint64_t)];
+};
+
+/* Such keys sort like their numbers. */
+static inline struct bytes id_key(struct id_key *memory, uint64_t id)
+{
+    put_u64_be(memory->bytes, id);
+    return bytes_of(memory->bytes, sizeof memory->bytes);
+}
+
+/* remote/links.c */
+void server_remote_init(struct server *s);
+void server_remote_deinit(struct server *s);
+void session_monitor_cluster(struct session *session, bool is_on);
+/* Sends a whole line to the nodes that have monitors of the cluster. */
+void server_forward_line(struct server *s, struct bytes line);
+
+/* remote/redirects.c */
+/* Tells the nodes that redirect invalidations to a closing connection. */
+void session_end_redirects(struct session *session);
+
+/* remote/relay.c */
+/* Returns true if the request's handlers have relayed something. It is then finished later. */
+bool session_relay_start(struct session_request *r);
+/* Says that the handlers' replies have been discarded. */
+void session_relay_mute(struct session *session);
+/* Returns true if the command has to wait for the node of its REDIRECT, and must be run again. */
+bool session_awaits_target(struct session *session, const struct txn_command *c);
+/* Forgets the outcome of that wait, or an unfinished relay. */
+void session_relay_end(struct session *session);
 
 /*
  * Returns how stale the command may be, or 0 (STALE-5). Under WATCH an old value would pass for the

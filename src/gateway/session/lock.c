@@ -1,11 +1,6 @@
 /* This file hands a connection's commands about named locks to the locker, and pushes notices. */
 #include "gateway/session/internal.h"
 
-static struct bytes id_key(const uint64_t *id)
-{
-    return bytes_of(id, sizeof *id);
-}
-
 bool session_lock_read(struct session_request *r,
                        const struct txn_command *c,
                        struct lock_order *out_order)
@@ -57,10 +52,6 @@ void session_lock(struct session_request *r,
         .reply = &r->reply,
         .done = on_done,
     };
-    if (r->lock.client != 0 && order->request.verb == LOCK_ACQUIRE && !session->has_claimed) {
-        session->has_claimed = true;
-        omap_put_pointer(&s->claimants, id_key(&session->client.id), session);
-    }
     switch (locker_submit(s->options.locker, &r->lock, order)) {
     case LOCKER_REFUSED:
         session_finish(r, session->taken_us);
@@ -78,16 +69,9 @@ void session_lock(struct session_request *r,
     }
 }
 
-void session_lock_deinit(struct session *session)
-{
-    if (session->has_claimed) {
-        omap_remove(&session->server->claimants, id_key(&session->client.id));
-    }
-}
-
 void server_push_notice(struct server *s, const struct lock_notice *notice)
 {
-    struct session *session = omap_get_pointer(&s->claimants, id_key(&notice->client.id));
+    struct session *session = server_find_session(s, notice->client.id);
     struct buf frame;
     if (session != NULL && session->client.resp == 3 && !session->is_gone) {
         buf_init(&frame, BUF_UNBOUNDED);

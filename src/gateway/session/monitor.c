@@ -1,4 +1,4 @@
-/* MONITOR shows one line for each command that a client of this node runs. */
+/* MONITOR shows one line for each command that a client runs. */
 #include <inttypes.h>
 
 #include "base/assert.h"
@@ -14,6 +14,12 @@ void session_monitor_start(struct session *session)
         list_remove(&session->monitor_link);
         list_append(&session->server->monitors, &session->monitor_link);
     }
+}
+
+void session_monitor_stop(struct session *session)
+{
+    list_remove(&session->monitor_link);
+    session_monitor_cluster(session, false);
 }
 
 static void begin_line(struct server *s)
@@ -41,10 +47,21 @@ static void give_line(struct session *monitor, struct bytes line, bool may_close
     }
 }
 
+void server_monitor_show(struct server *s, struct bytes line)
+{
+    list_each_safe(link, &s->monitors) {
+        struct session *monitor = container_of(link, struct session, monitor_link);
+        if (monitor->monitors_cluster) {
+            give_line(monitor, line, true);
+        }
+    }
+}
+
 static void end_line(struct server *s, bool may_close)
 {
     struct list *next = NULL;
     buf_append_text(&s->monitor_line, "\r\n");
+    server_forward_line(s, buf_bytes(&s->monitor_line));
     for (struct list *link = s->monitors.next; link != &s->monitors; link = next) {
         next = link->next; /* give_line may close and unlink this monitor */
         give_line(container_of(link, struct session, monitor_link),
@@ -60,7 +77,7 @@ void session_monitor_feed(struct session *from, const struct txn_command *c)
     /* Redis flags a script as skipped only because it shows it earlier than other commands. */
     bool is_hidden = (c->command->flags & (COMMAND_ADMIN | COMMAND_SKIP_MONITOR)) != 0 &&
                      (c->command->flags & COMMAND_SCRIPT) == 0;
-    if (list_is_empty(&s->monitors) || is_hidden || from->is_inquiry) {
+    if (!server_is_monitored(s) || is_hidden || from->is_inquiry) {
         return;
     }
     struct command_call call = {

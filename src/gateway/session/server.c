@@ -29,7 +29,6 @@ void server_init(struct server *s,
     list_init(&s->dirty);
     list_init(&s->deferred);
     list_init(&s->ticketed);
-    omap_init(&s->claimants);
     list_init(&s->free_requests);
     hot_keys_init(&s->hot_keys, 0, env_now_us(env) / 1000);
     prng_init(&s->traffic_prng, 0);
@@ -37,16 +36,14 @@ void server_init(struct server *s,
     buf_init(&s->monitor_line, MONITOR_CALL_BYTES_MAX + KIB); /* with the time */
     server_acl_init(s);
     server_clients_init(s);
+    server_remote_init(s);
     s->started_us = env_now_us(env);
 }
 
 void server_answer_tls_change(struct server *s, uint64_t client_id, const struct error *error)
 {
-    list_each(link, &s->sessions) {
-        struct session *session = session_of(link);
-        if (session->client.id != client_id || session->wait.cause != AWAIT_SLEEP) {
-            continue;
-        }
+    struct session *session = server_find_session(s, client_id);
+    if (session != NULL && session->wait.cause == AWAIT_SLEEP) {
         struct buf *reply = &session->wait.request->reply;
         buf_clear(reply, REPLY_BYTES_KEPT);
         if (error == NULL) {
@@ -55,7 +52,6 @@ void server_answer_tls_change(struct server *s, uint64_t client_id, const struct
             resp_write_errorf(reply, "ERR CONFIG SET failed - %s", error->text);
         }
         session_wake(session);
-        return;
     }
 }
 
@@ -99,7 +95,8 @@ void server_deinit(struct server *s)
     list_drain(link, &s->inquiries) {
         session_of(link)->front->destroy(session_of(link));
     }
-    omap_deinit(&s->claimants);
+    omap_deinit(&s->by_id);
+    server_remote_deinit(s);
     list_drain(link, &s->free_requests) {
         session_request_destroy(session_request_of(link));
     }

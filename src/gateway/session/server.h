@@ -28,6 +28,18 @@
 struct session;
 struct session_front;
 
+/* This places a server among the other nodes. It is all zeros for one that can have none. */
+struct server_cluster {
+    uint32_t node;
+    uint32_t start_number;
+    struct channels *channels; /* borrowed */
+    bool (*is_member)(void *owner, uint32_t node);
+    /* Returns false until the cluster is formed, and while an older build holds LEVEL_HOSTS back.
+     */
+    bool (*is_upgraded)(void *owner);
+    void *owner;
+};
+
 struct server_options {
     uint64_t buffer_memory;  /* in bytes; 0 selects LIMIT_BUFFER_MEMORY_BYTES */
     struct txn_manager *txn; /* borrowed */
@@ -35,6 +47,7 @@ struct server_options {
     struct waits *waits;     /* borrowed; needed from LEVEL_WAITS on */
     struct locker *locker;   /* borrowed; needed from LEVEL_LOCKS on */
     struct acl_options acl;
+    struct server_cluster cluster;
 };
 
 #define SERVER_CROWDS 256u
@@ -65,12 +78,14 @@ struct server {
     struct list ticketed;  /* connections that wait for the backlog of pub/sub, in order */
     uint64_t steps;        /* that the commands of this turn have taken (SERVER-24) */
     struct list monitors;  /* connections in MONITOR mode */
-    struct omap claimants; /* by id, the RESP3 connections that have asked for a named lock */
+    uint32_t monitoring_nodes; /* other nodes whose monitors see this node's commands */
+    struct omap by_id;         /* each of `sessions`, under its big-endian id */
+    struct remote *remote;     /* remote/internal.h */
     struct buf monitor_line;   /* scratch for the next MONITOR line */
     struct list free_requests; /* struct session_request, for reuse */
     uint64_t free_request_count;
     uint64_t session_count;
-    uint64_t client_id_last;
+    uint64_t sessions_begun;
     uint64_t memory;       /* Invariant: this is the sum of session.memory. */
     uint64_t memory_below; /* see server_set_memory_below */
     unsigned level;        /* see server_set_level */
@@ -140,6 +155,14 @@ const struct pubsub_events *server_pubsub_events(void);
 void server_push_notice(struct server *s, const struct lock_notice *notice);
 /* Answers the CONFIG SET of a client, if that still waits. `error` is NULL after a success. */
 void server_answer_tls_change(struct server *s, uint64_t client_id, const struct error *error);
+/* These implement catalog_options.polled and notify_options.forward. */
+void server_answer_poll(struct server *s, uint32_t node, struct bytes question, struct buf *out);
+bool server_forward_invalidation(struct server *s,
+                                 uint64_t client_id,
+                                 struct bytes keys,
+                                 size_t count);
+/* Sends other nodes what this turn has for their clients. Call it before the peers are flushed. */
+void server_flush_links(struct server *s);
 /* Reports the memory that commands use below the router (groups, log, peers). Call every turn. */
 void server_set_memory_below(struct server *s, uint64_t bytes);
 

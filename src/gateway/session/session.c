@@ -1,6 +1,7 @@
 /* This file has a session's lifecycle. */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "command/admin/client_id.h"
 #include "command/admin/login.h"
 #include "gateway/session/internal.h"
 
@@ -8,7 +9,9 @@ void session_init(struct session *session, struct server *s, const char *peer, c
 {
     session->server = s;
     session->front = s->front;
-    client_init(&session->client, ++s->client_id_last, peer, local);
+    const struct server_cluster *cluster = &s->options.cluster;
+    uint64_t id = client_id_make(cluster->node, cluster->start_number, ++s->sessions_begun);
+    client_init(&session->client, id, peer, local);
     client_log_out(&session->client, &s->acl);
     session->client.created_us = env_now_us(s->env);
     session->client.active_us = session->client.created_us;
@@ -19,7 +22,10 @@ void session_init(struct session *session, struct server *s, const char *peer, c
     list_init(&session->wait.link);
     list_init(&session->monitor_link);
     list_append(session->is_inquiry ? &s->inquiries : &s->sessions, &session->link);
-    s->session_count += session->is_inquiry ? 0 : 1;
+    if (!session->is_inquiry) {
+        s->session_count++;
+        omap_put_pointer(&s->by_id, id_key(&(struct id_key){0}, id), session);
+    }
 }
 
 void session_deinit(struct session *session)
@@ -33,7 +39,7 @@ void session_deinit(struct session *session)
     list_remove(&session->link);
     list_remove(&session->dirty_link);
     list_remove(&session->wait.link);
-    list_remove(&session->monitor_link);
+    session_monitor_stop(session);
     pubsub_leave(s->facts.pubsub, &session->client.subscriber);
     client_deinit(&session->client);
     session_multi_deinit(&session->multi);
@@ -41,7 +47,8 @@ void session_deinit(struct session *session)
     mem_free(session->redirect.told);
     session_forget_password(session);
     session_block_deinit(session);
-    session_lock_deinit(session);
+    session_relay_end(session);
+    omap_remove(&s->by_id, id_key(&(struct id_key){0}, session->client.id));
     mem_free(session->wait.args);
 }
 
@@ -75,7 +82,7 @@ void session_end_input(struct session *session)
 static void drop_work(struct session *session)
 {
     session->is_gone = true;
-    list_remove(&session->monitor_link);
+    session_monitor_stop(session);
     session_multi_forget(session);
     session_wake(session);
 }
@@ -94,6 +101,7 @@ void session_close(struct session *session)
     if (!session->is_closing) {
         session->is_closing = session->is_gone = true;
         pubsub_leave(session->server->facts.pubsub, &session->client.subscriber);
+        session_end_redirects(session);
         tracker_destroy(session->client.tracker);
         session->client.tracker = NULL;
         session_forget_password(session);

@@ -87,8 +87,9 @@ struct session {
     struct session_pubsub pubsub;
     struct session_redirect redirect;
     struct session_sampled sampled;
-    struct preparation *preparation;       /* NULL until a command has needed one */
-    struct session_block *block;           /* not NULL exactly during AWAIT_READ and AWAIT_KEY */
+    struct preparation *preparation; /* NULL until a command has needed one */
+    struct relay *relay;             /* NULL unless the current command involves other nodes */
+    struct session_block *block;     /* not NULL exactly during AWAIT_READ and AWAIT_KEY */
     struct password_check *password_check; /* NULL unless the next command needs scrypt */
     /* Invariant: the first is not done, and the next four fields are sums over all of them. */
     struct list requests; /* struct session_request, in order of arrival */
@@ -100,14 +101,14 @@ struct session {
     uint64_t taken_us;    /* The front sets this to the time before it offers commands. */
     struct session_wait wait;
     struct session_deadline deadline;
-    bool is_inquiry;   /* no client, and so in no list or figure of clients (inquiry.h) */
-    bool is_foreign;   /* a ZooKeeper client (foreign.h) */
-    bool is_cut;       /* a final error was queued; all further replies are dropped */
-    bool has_ended;    /* the client has ended its input */
-    bool is_gone;      /* closing, evicted or ended while blocked; no more commands start */
-    bool is_closing;   /* session_close was called; implies is_gone */
-    bool is_released;  /* session_release was called; implies is_closing */
-    bool has_claimed;  /* the connection is in server.claimants */
+    bool is_inquiry;       /* no client, and so in no list or figure of clients (inquiry.h) */
+    bool is_foreign;       /* a ZooKeeper client (foreign.h) */
+    bool is_cut;           /* a final error was queued; all further replies are dropped */
+    bool has_ended;        /* the client has ended its input */
+    bool is_gone;          /* closing, evicted or ended while blocked; no more commands start */
+    bool is_closing;       /* session_close was called; implies is_gone */
+    bool is_released;      /* session_release was called; implies is_closing */
+    bool monitors_cluster; /* The other nodes send their lines for it. */
     bool is_parked;    /* a stop has ended its blocking pop; it stays open for the grace period */
     bool is_dismissed; /* its user is gone, so it ends after the command that is being prepared */
 };

@@ -11,7 +11,7 @@ unsigned session_trace_parts(const struct session *session)
         return 0;
     }
     bool has_marks = tracker_has(t, TRACKING_ON) && !tracker_has(t, TRACKING_BCAST);
-    return TRACE_COUNTS | (list_is_empty(&s->monitors) ? 0u : TRACE_LINES) |
+    return TRACE_COUNTS | (server_is_monitored(s) ? TRACE_LINES : 0u) |
            (has_marks ? TRACE_READS : 0u);
 }
 

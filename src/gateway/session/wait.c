@@ -38,6 +38,7 @@ static const struct {
     [AWAIT_SLEEP] = {interrupt_sleep, session_wake, .is_shown = true, .has_request = true},
     [AWAIT_LOCKER] = {.is_shown = true, .has_request = true},
     [AWAIT_LOCK] = {interrupt_lock, .is_shown = true, .has_request = true, .blocks = true},
+    [AWAIT_RELAY] = {.has_request = true},
     [AWAIT_READ] = {.has_request = true},
     [AWAIT_KEY] = {session_block_interrupt,
                    time_out_pop,

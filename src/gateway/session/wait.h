@@ -21,11 +21,13 @@ enum await {
     AWAIT_PAUSE,      /* the end of CLIENT PAUSE */
     AWAIT_CLUSTER,    /* a level, a majority, the changes of all groups, or current users */
     AWAIT_CATALOG,    /* the prepared argument */
+    AWAIT_TARGET,     /* the node of the client that REDIRECT names */
     AWAIT_PASSWORD,   /* scrypt */
     AWAIT_FRONT,      /* what only the front of a foreign session knows */
     /* The last command has started, and the next must not overtake it. */
     AWAIT_EXEC,   /* a transaction whose LOCAL commands may change the session (SERVER-14) */
     AWAIT_SLEEP,  /* DEBUG SLEEP, or a CONFIG SET that loads certificates */
+    AWAIT_RELAY,  /* the other nodes' part of a command such as CLIENT KILL */
     AWAIT_LOCKER, /* a command about named locks that takes several steps */
     AWAIT_LOCK,   /* the same with WAIT */
     AWAIT_READ,   /* the first run of a blocking read of streams, which may turn into the next */

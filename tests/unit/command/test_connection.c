@@ -28,8 +28,12 @@ static void note_pause(void *owner, uint64_t timeout_ms, bool is_all)
     (void)snprintf(t->pauses, sizeof t->pauses, "%llu %d", (unsigned long long)timeout_ms, is_all);
 }
 
-static void each_client(void *owner, bool (*fn)(void *ctx, struct client *client), void *ctx)
+static void each_client(void *owner,
+                        uint64_t first_id,
+                        bool (*fn)(void *ctx, struct client *client),
+                        void *ctx)
 {
+    (void)first_id;
     (void)fn(ctx, &((struct talk *)owner)->client);
 }
 
@@ -339,8 +343,8 @@ TEST(help_of_client)
     talk_start(&t);
     const char *text = ask(&t, "CLIENT HELP");
     CHECK(strncmp(text,
-                  "*62\r\n+CLIENT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:\r\n",
-                  strlen("*62\r\n+CLIENT <subcommand>")) == 0);
+                  "*64\r\n+CLIENT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:\r\n",
+                  strlen("*64\r\n+CLIENT <subcommand>")) == 0);
     CHECK(strstr(text, "+         [OPTIN] [OPTOUT] [NOLOOP]\r\n") != NULL);
     CHECK(strstr(text, "+HELP\r\n+    Print this help.\r\n") == NULL);
     CHECK(strstr(text, "+HELP\r\n+    Prints this help.\r\n") != NULL);

@@ -124,7 +124,7 @@ static inline void caller_closed(struct env_conn *conn)
     ((struct caller *)conn->owner)->conn = NULL;
 }
 
-static inline void caller_start(struct caller *c, struct world *w)
+static inline void caller_dial(struct caller *c, struct world *w, const char *address)
 {
     static const struct env_conn_events events = {
         .connected = caller_ignore,
@@ -135,8 +135,13 @@ static inline void caller_start(struct caller *c, struct world *w)
     };
     *c = (struct caller){.world = w};
     buf_init(&c->got, SIZE_MAX / 2);
-    c->conn = env_connect(&w->outside.base, WORLD_ADDRESS, &events, c);
+    c->conn = env_connect(&w->outside.base, address, &events, c);
     settle(w);
+}
+
+static inline void caller_start(struct caller *c, struct world *w)
+{
+    caller_dial(c, w, WORLD_ADDRESS);
 }
 
 static inline void caller_leave(struct caller *c)

@@ -1,0 +1,119 @@
+/*
+ * This file does a node's part of a command that another has relayed. That node has checked the
+ * client's rights, and has written the line for the audit.
+ */
+#include "base/mem.h"
+#include "command/admin/client_filter.h"
+#include "gateway/session/remote/internal.h"
+#include "protocol/resp_reply.h"
+
+_Static_assert(QUESTION_IDS_MAX *CLIENT_LINE_BYTES_MAX <= CLIENT_PAGE_BYTES &&
+                   CLIENT_PAGE_BYTES + 2 * CLIENT_LINE_BYTES_MAX <= LIMIT_SCRIPT_BYTES,
+               "a page fits into an answer of the catalog");
+
+/* An error counts as 0, since it says that this node lacks the client or the user. */
+static uint64_t count_of(struct bytes reply)
+{
+    struct resp_value value = {0};
+    enum status status = resp_value_read(&reply, &value);
+    ensure(status == STATUS_OK);
+    return value.type == RESP_TYPE_INTEGER ? (uint64_t)value.integer
+                                           : value.type == RESP_TYPE_SIMPLE;
+}
+
+static uint64_t run(struct server *s, struct decoder *d)
+{
+    decoder_require(d, d->rest.size > 0 && d->rest.size <= QUESTION_RUN_BYTES_MAX);
+    struct bytes *args = mem_alloc((d->rest.size / sizeof(uint32_t) + 1) * sizeof *args);
+    struct buf reply = buf_empty(BUF_UNBOUNDED);
+    struct command_clients clients = s->clients;
+    struct command_server facts = s->facts;
+    struct client caller = {0};
+    struct command_call call = {.args = args,
+                                .resp = 2,
+                                .reply = &reply,
+                                .client = &caller,
+                                .server = &facts};
+    uint64_t count = 0;
+    clients.relay = NULL;
+    facts.clients = &clients;
+    while (d->rest.size > 0) {
+        args[call.arg_count++] = decode_sized(d);
+    }
+    call.command = d->has_failed ? NULL : command_resolve(args, call.arg_count, &reply);
+    if (call.command != NULL && call.command->role == ROLE_RELAYED) {
+        (void)call.command->handler(&call);
+        count = count_of(buf_bytes(&reply));
+    } else {
+        decoder_require(d, false);
+    }
+    buf_deinit(&reply);
+    mem_free(args);
+    return count;
+}
+
+static uint64_t list_page(struct server *s, struct decoder *d, struct buf *out)
+{
+    uint8_t type = decode_u8(d);
+    uint64_t first_id = decode_u64(d);
+    decoder_require(d, type <= CLIENT_TYPE_NOBODY);
+    return d->has_failed ? 0 : client_list_page(&s->clients, (enum client_type)type, first_id, out);
+}
+
+static void list_ids(struct server *s, struct decoder *d, struct buf *out)
+{
+    for (unsigned i = 0; i < QUESTION_IDS_MAX && d->rest.size > 0; i++) {
+        const struct client *client = client_find(&s->clients, decode_u64(d));
+        if (client != NULL) {
+            client_describe(client, out);
+        }
+    }
+}
+
+static void list_links(const struct channel *channel, struct buf *out)
+{
+    for (uint32_t node = 1; node <= channel->last; node++) {
+        buf_append_u8(out, channel_is_up(channel, node));
+    }
+}
+
+/* Appends the text of the answer, and returns its value. */
+static uint64_t answer(struct server *s, uint32_t node, struct decoder *d, struct buf *out)
+{
+    uint64_t version = 0;
+    switch ((enum remote_question)decode_u8(d)) {
+    case QUESTION_RUN:
+        return run(s, d);
+    case QUESTION_LIST:
+        return list_page(s, d, out);
+    case QUESTION_LIST_IDS:
+        list_ids(s, d, out);
+        return 0;
+    case QUESTION_STATE:
+        version = decode_u64(d);
+        state_take(s->remote, node, d);
+        state_append_refusal(s->remote, version, out);
+        return 0;
+    case QUESTION_REDIRECT:
+        return redirects_admit(s->remote, node, decode_u64(d));
+    case QUESTION_LINKS:
+        list_links(&s->remote->channel, out);
+        return 0;
+    }
+    decoder_require(d, false);
+    return 0;
+}
+
+void server_answer_poll(struct server *s, uint32_t node, struct bytes question, struct buf *out)
+{
+    struct decoder d = decoder_of(question);
+    buf_append_u64(out, decode_u64(&d));
+    decoder_require(&d, node == own_node(s) || channel_is_up(&s->remote->channel, node));
+    size_t value_at = out->size;
+    buf_append_u64(out, 0);
+    uint64_t value = answer(s, node, &d, out);
+    put_u64_le(out->data + value_at, value);
+    if (!decoder_is_done(&d)) {
+        out->size = value_at; /* The number alone says that the question was not understood. */
+    }
+}

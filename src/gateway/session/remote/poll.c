@@ -1,0 +1,333 @@
+/*
+ * This file asks the nodes for their parts of one job, in rounds. A round asks all nodes at once,
+ * and a long list takes a round for each page.
+ *
+ * A node without a link may be dead, or may serve clients behind a broken wire. It is excused only
+ * if this node reaches a majority, and none of the nodes that it reaches has a link to it either
+ * (CONN-3). It can then commit nothing, and hears the state as soon as it connects again.
+ */
+#include "base/mem.h"
+#include "gateway/session/remote/internal.h"
+
+/* A node that has a link but has not answered in this time has failed. */
+#define ANSWER_MS 2000u
+#define ANSWER_TRIPS 8u
+/* A wait looks this often whether links have ended or come. */
+#define LOOK_MS 20u
+/* A node that has started this recently expects its links at any moment. */
+#define YOUNG_MS 3000u
+#define YOUNG_TRIPS 16u
+
+static struct server *server_of(const struct relay *relay)
+{
+    return relay->session->server;
+}
+
+/* Returns the offset of the node's next id among those of the job, or the size of them all. */
+static size_t next_id(const struct relay_job *job, uint32_t node, size_t at)
+{
+    while (at < job->arguments.size &&
+           client_id_node(get_u64_le(job->arguments.data + at)) != node) {
+        at += sizeof(uint64_t);
+    }
+    return at;
+}
+
+bool poll_concerns(const struct server *s, const struct relay_job *job, uint32_t node)
+{
+    if (node == own_node(s)) {
+        return job->order.cursor != 0;
+    }
+    if (!job->has_cluster_scope || !remote_has_node(s->remote, node)) {
+        return false;
+    }
+    if (job->order.kind == RELAY_LIST_IDS) {
+        return next_id(job, node, 0) < job->arguments.size;
+    }
+    return job->order.client_id == 0 || client_id_node(job->order.client_id) == node;
+}
+
+void poll_free_parts(struct relay *relay)
+{
+    for (uint32_t node = 0; relay->parts != NULL && node <= relay->node_last; node++) {
+        buf_deinit(&relay->parts[node].text);
+    }
+    mem_free(relay->parts);
+    relay->parts = NULL;
+}
+
+void poll_begin_job(struct relay *relay, struct relay_job *job)
+{
+    const struct server *s = server_of(relay);
+    poll_free_parts(relay);
+    relay->job = job;
+    relay->count = 0;
+    relay->is_too_long = false;
+    relay->node_last = LIMIT_NODES;
+    while (relay->node_last > own_node(s) && !remote_has_node(s->remote, relay->node_last)) {
+        relay->node_last--;
+    }
+    relay->parts = mem_alloc((relay->node_last + 1) * sizeof *relay->parts);
+    for (uint32_t node = 0; node <= relay->node_last; node++) {
+        relay->parts[node] = (struct relay_part){
+            .state = poll_concerns(s, job, node) ? PART_DUE : PART_DONE,
+            .cursor = node == own_node(s) ? job->order.cursor : 0,
+            .text = buf_empty(BUF_UNBOUNDED),
+        };
+    }
+}
+
+/* ---- questions and answers ------------------------------------------------------------------- */
+
+static void append_question(struct relay *relay, uint32_t node, struct buf *out)
+{
+    const struct relay_job *job = relay->job;
+    struct relay_part *part = &relay->parts[node];
+    switch (job->order.kind) {
+    case RELAY_RUN:
+    case RELAY_COUNT:
+        buf_append_u8(out, QUESTION_RUN);
+        buf_append_bytes(out, buf_bytes(&job->arguments));
+        return;
+    case RELAY_LIST:
+        buf_append_u8(out, QUESTION_LIST);
+        buf_append_u8(out, job->order.type);
+        buf_append_u64(out, part->cursor);
+        return;
+    case RELAY_LIST_IDS:
+        buf_append_u8(out, QUESTION_LIST_IDS);
+        part->cursor = next_id(job, node, part->cursor);
+        for (unsigned i = 0; i < QUESTION_IDS_MAX && part->cursor < job->arguments.size; i++) {
+            buf_append(out, job->arguments.data + part->cursor, sizeof(uint64_t));
+            part->cursor = next_id(job, node, part->cursor + sizeof(uint64_t));
+        }
+        return;
+    case RELAY_PAUSE:
+    case RELAY_UNPAUSE:
+    case RELAY_SETTINGS:
+    case RELAY_MONITOR:
+        buf_append_u8(out, QUESTION_STATE);
+        buf_append_u64(out, job->version);
+        state_append(server_of(relay)->remote, out);
+        return;
+    case RELAY_REDIRECT:
+        buf_append_u8(out, QUESTION_REDIRECT);
+        buf_append_u64(out, job->order.client_id);
+        return;
+    }
+}
+
+/* The pages count as the connection's memory, so that many lists at once stay within the budget. */
+static void take_page(struct relay *relay,
+                      struct relay_part *part,
+                      struct bytes text,
+                      bool has_more)
+{
+    struct session *session = relay->session;
+    if (relay->listed_bytes + text.size > LIMIT_OUTPUT_BYTES ||
+        server_memory(session->server) + text.size > server_memory_max(session->server)) {
+        relay->is_too_long = true;
+        return;
+    }
+    buf_append_bytes(&part->text, text);
+    relay->listed_bytes += text.size;
+    session->wait.memory = relay->listed_bytes;
+    session->front->answered(session);
+    part->state = has_more && !session->is_gone ? PART_DUE : PART_DONE;
+}
+
+static void take_part(struct relay *relay,
+                      struct relay_part *part,
+                      uint64_t value,
+                      struct bytes text)
+{
+    const struct relay_job *job = relay->job;
+    part->state = PART_DONE;
+    if (job->order.kind == RELAY_LIST) {
+        take_page(relay, part, text, value > part->cursor);
+        part->cursor = value;
+    } else if (job->order.kind == RELAY_LIST_IDS) {
+        take_page(relay, part, text, part->cursor < job->arguments.size);
+    } else if (job->order.kind == RELAY_REDIRECT && value != 0) {
+        redirects_add_target(server_of(relay)->remote, job->order.client_id);
+        relay->count = 1;
+    } else {
+        relay->count += MIN(value, UINT32_MAX);
+        buf_append_bytes(&part->text, text);
+    }
+}
+
+static bool has_lost_link(const struct relay *relay, uint32_t node)
+{
+    const struct server *s = server_of(relay);
+    const struct channel_link *link = &s->remote->channel.links[node];
+    return node != own_node(s) &&
+           (!link->is_up || link->connection != relay->parts[node].connection);
+}
+
+void poll_answered(struct catalog_poll *poll, uint32_t node, struct bytes answer)
+{
+    struct relay *relay = container_of(poll, struct relay, poll);
+    struct decoder d = decoder_of(answer);
+    uint64_t number = decode_u64(&d);
+    uint64_t value = decode_u64(&d);
+    if (node > relay->node_last || number == 0 || number != relay->parts[node].asked ||
+        has_lost_link(relay, node)) {
+        return; /* It comes too late. */
+    }
+    struct relay_part *part = &relay->parts[node];
+    part->asked = 0;
+    if (d.has_failed) {
+        part->state = PART_FAILED;
+    } else if (part->state == PART_ASKED) {
+        take_part(relay, part, value, d.rest);
+    } else {
+        for (uint32_t other = 1; other <= relay->node_last; other++) {
+            relay->parts[other].is_seen |= decode_u8(&d) != 0;
+        }
+    }
+}
+
+/* Asks for the node's part if that is due, and otherwise for its links. */
+static void ask(struct relay *relay, uint32_t node)
+{
+    struct server *s = server_of(relay);
+    struct relay_part *part = &relay->parts[node];
+    struct buf question = buf_empty(BUF_UNBOUNDED);
+    part->asked = ++relay->question_last;
+    part->connection = s->remote->channel.links[node].connection;
+    buf_append_u64(&question, part->asked);
+    if (part->state == PART_DUE) {
+        part->state = PART_ASKED;
+        append_question(relay, node, &question);
+    } else {
+        buf_append_u8(&question, QUESTION_LINKS);
+    }
+    if (node == own_node(s)) {
+        struct buf answer = buf_empty(BUF_UNBOUNDED);
+        server_answer_poll(s, node, buf_bytes(&question), &answer);
+        poll_answered(&relay->poll, node, buf_bytes(&answer));
+        buf_deinit(&answer);
+    } else if (!catalog_poll_ask(&relay->poll, node, buf_bytes(&question))) {
+        part->asked = 0;
+        part->state = PART_FAILED;
+    }
+    buf_deinit(&question);
+}
+
+/* ---- rounds ---------------------------------------------------------------------------------- */
+
+/* Gives up the questions that will get no answer, and returns whether others are left. */
+static bool has_open_questions(struct relay *relay, bool is_late)
+{
+    bool has_open = false;
+    for (uint32_t node = 1; node <= relay->node_last; node++) {
+        struct relay_part *part = &relay->parts[node];
+        if (part->asked != 0 && has_lost_link(relay, node)) {
+            part->asked = 0;
+            if (part->state == PART_ASKED) {
+                part->state = PART_LOST;
+            }
+        } else if (part->asked != 0 && is_late) {
+            part->asked = 0;
+            part->state = PART_FAILED;
+        }
+        has_open = has_open || part->asked != 0;
+    }
+    return has_open;
+}
+
+/* Even a round that has only asked this node ends the turn, so that others get theirs. */
+static bool await_answers(struct relay *relay)
+{
+    struct env *env = server_of(relay)->env;
+    uint64_t until_us = env_now_us(env) + env_patience_ms(env, ANSWER_MS, ANSWER_TRIPS) * MS_US;
+    uint64_t wait_ms = 1;
+    do {
+        if (!catalog_poll_wait(&relay->poll, wait_ms)) {
+            return false;
+        }
+        wait_ms = LOOK_MS;
+    } while (has_open_questions(relay, env_now_us(env) >= until_us));
+    return true;
+}
+
+/* Asks the nodes within reach whose parts are in that state. Returns false if there is none. */
+static bool ask_all(struct relay *relay, enum part_state state)
+{
+    const struct server *s = server_of(relay);
+    bool has_asked = false;
+    for (uint32_t node = 1; node <= relay->node_last; node++) {
+        if (relay->parts[node].state == state &&
+            (node == own_node(s) || channel_is_up(&s->remote->channel, node))) {
+            ask(relay, node);
+            has_asked = true;
+        }
+    }
+    return has_asked;
+}
+
+static bool has_part(const struct relay *relay, enum part_state state)
+{
+    for (uint32_t node = 1; node <= relay->node_last; node++) {
+        if (relay->parts[node].state == state) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool misses_nodes(const struct relay *relay)
+{
+    return (has_part(relay, PART_DUE) || has_part(relay, PART_LOST)) &&
+           !has_part(relay, PART_FAILED);
+}
+
+static void excuse_unseen(struct relay *relay)
+{
+    const struct channel *channel = &server_of(relay)->remote->channel;
+    for (uint32_t node = 1; node <= relay->node_last; node++) {
+        struct relay_part *part = &relay->parts[node];
+        if (!part->is_seen && !channel_is_up(channel, node)) {
+            part->state = PART_DONE;
+        }
+        part->is_seen = false;
+    }
+}
+
+static bool is_young(const struct server *s)
+{
+    return env_now_us(s->env) - s->started_us <
+           env_patience_ms(s->env, YOUNG_MS, YOUNG_TRIPS) * MS_US;
+}
+
+bool poll_run_job(struct relay *relay)
+{
+    struct server *s = server_of(relay);
+    for (;;) {
+        while (!relay->is_too_long && ask_all(relay, PART_DUE)) {
+            if (!await_answers(relay)) {
+                return false;
+            }
+        }
+        if (relay->is_too_long || !misses_nodes(relay)) {
+            return true;
+        }
+        if (ask_all(relay, PART_DONE) && !await_answers(relay)) {
+            return false;
+        }
+        bool has_majority = pubsub_has_majority(s->facts.pubsub);
+        if (has_majority && misses_nodes(relay)) {
+            excuse_unseen(relay);
+        }
+        /* The links of a node that starts or dies do not all change at once. */
+        bool may_change =
+            (has_majority || is_young(s)) && env_now_us(s->env) < relay->retry_until_us;
+        if (!misses_nodes(relay) || !may_change) {
+            return true;
+        }
+        if (!catalog_poll_wait(&relay->poll, LOOK_MS)) {
+            return false;
+        }
+    }
+}

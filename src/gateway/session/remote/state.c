@@ -1,0 +1,271 @@
+/*
+ * Settings and pauses are state that every node keeps, passes on when it learns something new, and
+ * tells each node that connects. Each change has a version, and the highest wins, so the nodes
+ * agree in whatever order they hear of changes (CONN-4, CONN-5). No group is involved, because an
+ * operator needs these commands most in an outage. Times travel as durations, since a node that has
+ * just started does not know cluster time.
+ */
+#include <inttypes.h>
+
+#include "command/admin/settings_table.h"
+#include "gateway/session/remote/internal.h"
+
+/* A version is a time in milliseconds, raised above all that the node knows, and then its number.
+ */
+#define VERSION_NODE_BITS 9u
+#define VERSION_MAX (UINT64_C(1) << 62)
+#define AGE_MS_MAX (UINT64_C(1) << 48)
+#define TEXT_BYTES_MAX 128u
+
+_Static_assert(LIMIT_NODES < 1u << VERSION_NODE_BITS, "two nodes never make the same version");
+
+static uint64_t now_us(const struct remote *m)
+{
+    return env_now_us(m->server->env);
+}
+
+static void note_change(struct remote *m, uint64_t version)
+{
+    m->version_last = MAX(m->version_last, version);
+    remote_announce(m);
+}
+
+static uint64_t next_version(struct remote *m)
+{
+    uint64_t time_ms = env_time_ms(m->server->env);
+    uint64_t tick = MAX(time_ms, (m->version_last >> VERSION_NODE_BITS) + 1);
+    note_change(m, tick << VERSION_NODE_BITS | own_node(m->server));
+    return m->version_last;
+}
+
+static uint64_t decode_version(struct decoder *d)
+{
+    uint64_t version = decode_u64(d);
+    decoder_require(d, version < VERSION_MAX);
+    return version;
+}
+
+/* ---- settings -------------------------------------------------------------------------------- */
+
+/* The flags of keyspace events go by pub/sub, in order with its messages and also to older builds.
+ */
+static struct shared_setting *shared_of(struct remote *m, const struct setting *s)
+{
+    bool is_shared = s != NULL && s->change == SETTING_LIVE && s->type != SETTING_EVENTS;
+    return is_shared ? &m->settings[s->offset / sizeof(int64_t)] : NULL;
+}
+
+static uint64_t configured(const struct remote *m, const struct setting *s)
+{
+    uint64_t value = 0;
+    memcpy(&value, (const uint8_t *)&m->configured + s->offset, sizeof value);
+    return value;
+}
+
+uint64_t state_share_settings(struct remote *m, const struct bytes *args, size_t arg_count)
+{
+    uint64_t version = 0;
+    for (size_t i = 2; i < arg_count; i += 2) {
+        const struct setting *s = setting_find(args[i]);
+        struct shared_setting *shared = shared_of(m, s);
+        if (shared == NULL) {
+            continue;
+        }
+        if (version == 0) {
+            version = next_version(m);
+        }
+        buf_deinit(&shared->text);
+        *shared = (struct shared_setting){
+            .setting = s,
+            .version = version,
+            .set_ms = (int64_t)(now_us(m) / MS_US),
+            .configured = configured(m, s),
+            .text = buf_empty(TEXT_BYTES_MAX),
+        };
+        setting_show(s, m->server->facts.admin, &shared->text);
+    }
+    return version;
+}
+
+/* Without the exception, no rolling restart could ever bring an edited file into force. */
+static void apply_setting(struct remote *m, struct shared_setting *shared)
+{
+    const struct server *server = m->server;
+    const struct setting *s = shared->setting;
+    char problem[SETTING_PROBLEM_BYTES];
+    int64_t value = 0;
+    if (shared->set_ms < (int64_t)(server->started_us / MS_US) &&
+        shared->configured != configured(m, s)) {
+        env_log(server->env,
+                ENV_LEVEL_INFO,
+                "this node's own %s holds, not an earlier CONFIG SET",
+                s->name);
+    } else if (setting_accepts(s, server->facts.admin, buf_bytes(&shared->text), &value, problem)) {
+        setting_apply(s, server->facts.admin, value);
+        env_log(server->env,
+                ENV_LEVEL_INFO,
+                "setting from another node %s=%" PRId64,
+                s->name,
+                value);
+    } else {
+        shared->is_refused = true;
+        env_log(server->env,
+                ENV_LEVEL_WARNING,
+                "this node cannot follow a CONFIG SET of %s: %s",
+                s->name,
+                problem);
+    }
+}
+
+/* A name that only a newer build knows is skipped. */
+static void take_setting(struct remote *m, struct decoder *d)
+{
+    struct shared_setting heard = {.setting = setting_find(decode_sized(d)),
+                                   .text = buf_empty(TEXT_BYTES_MAX)};
+    struct bytes text = decode_sized(d);
+    heard.version = decode_version(d);
+    heard.configured = decode_u64(d);
+    uint64_t age_ms = decode_u64(d);
+    decoder_require(d, text.size <= TEXT_BYTES_MAX && age_ms <= AGE_MS_MAX);
+    struct shared_setting *shared = shared_of(m, heard.setting);
+    if (d->has_failed || shared == NULL || text.size == 0 || heard.version <= shared->version) {
+        return;
+    }
+    heard.set_ms = (int64_t)(now_us(m) / MS_US) - (int64_t)age_ms;
+    buf_append_bytes(&heard.text, text);
+    buf_deinit(&shared->text);
+    *shared = heard;
+    apply_setting(m, shared);
+    note_change(m, heard.version);
+}
+
+void state_append_refusal(const struct remote *m, uint64_t version, struct buf *out)
+{
+    for (size_t i = 0; i < COUNT_OF(m->settings); i++) {
+        const struct shared_setting *s = &m->settings[i];
+        char problem[SETTING_PROBLEM_BYTES] = "";
+        int64_t value = 0;
+        if (s->is_refused && s->version == version) {
+            (void)setting_accepts(s->setting,
+                                  m->server->facts.admin,
+                                  buf_bytes(&s->text),
+                                  &value,
+                                  problem);
+            buf_printf(out, "%s: %s", s->setting->name, problem);
+            return;
+        }
+    }
+}
+
+/* ---- pauses ---------------------------------------------------------------------------------- */
+
+static uint64_t remaining_ms(const struct remote *m, const struct shared_pause *p)
+{
+    if (p->version <= m->unpause_version) {
+        return 0;
+    }
+    uint64_t at_us = now_us(m);
+    return p->until_us > at_us ? (p->until_us - at_us + MS_US - 1) / MS_US : 0;
+}
+
+static void apply_pause(struct remote *m, const struct shared_pause *p)
+{
+    uint64_t pause_ms = remaining_ms(m, p);
+    if (pause_ms > 0 && !m->server->is_stopping) {
+        m->server->clients.pause(m->server, pause_ms, p->is_all);
+    }
+}
+
+void state_share_pause(struct remote *m, uint64_t pause_ms, bool is_all)
+{
+    struct shared_pause *p = &m->pauses[own_node(m->server)];
+    uint64_t earlier_ms = remaining_ms(m, p);
+    uint64_t new_ms = MIN(pause_ms, LIMIT_PAUSE_MS);
+    p->is_all = is_all || (earlier_ms > 0 && p->is_all);
+    p->until_us = now_us(m) + MAX(new_ms, earlier_ms) * MS_US;
+    p->version = next_version(m);
+}
+
+/* The versions stay, so that a node which has been unpaused alone does not hear the pause anew. */
+void state_end_pauses(struct remote *m, bool is_shared)
+{
+    for (size_t node = 0; node < COUNT_OF(m->pauses); node++) {
+        m->pauses[node].until_us = 0;
+    }
+    if (is_shared) {
+        m->unpause_version = next_version(m);
+    }
+}
+
+static void take_unpause(struct remote *m, uint64_t version)
+{
+    if (version > m->unpause_version) {
+        m->unpause_version = version;
+        note_change(m, version);
+        m->server->clients.unpause(m->server);
+        for (size_t node = 0; node < COUNT_OF(m->pauses); node++) {
+            apply_pause(m, &m->pauses[node]); /* It may be later than the UNPAUSE. */
+        }
+    }
+}
+
+static void take_pause(struct remote *m, struct decoder *d)
+{
+    uint64_t version = decode_version(d);
+    uint64_t pause_ms = decode_u32(d);
+    bool is_all = decode_bool(d);
+    uint64_t node = version % (1u << VERSION_NODE_BITS);
+    decoder_require(d, node <= LIMIT_NODES && pause_ms <= LIMIT_PAUSE_MS);
+    if (!d->has_failed && version > m->pauses[node].version) {
+        m->pauses[node] = (struct shared_pause){version, now_us(m) + pause_ms * MS_US, is_all};
+        note_change(m, version);
+        apply_pause(m, &m->pauses[node]);
+    }
+}
+
+/* ---- the whole state ------------------------------------------------------------------------- */
+
+void state_append(const struct remote *m, struct buf *out)
+{
+    buf_append_u8(out, m->monitor_count > 0);
+    buf_append_u64(out, m->unpause_version);
+    for (const struct shared_pause *p = m->pauses; p < m->pauses + COUNT_OF(m->pauses); p++) {
+        uint64_t pause_ms = remaining_ms(m, p);
+        if (pause_ms > 0) {
+            buf_append_u8(out, true);
+            buf_append_u64(out, p->version);
+            buf_append_u32(out, (uint32_t)pause_ms);
+            buf_append_u8(out, p->is_all);
+        }
+    }
+    buf_append_u8(out, false);
+    for (size_t i = 0; i < COUNT_OF(m->settings); i++) {
+        const struct shared_setting *s = &m->settings[i];
+        if (s->version > 0) {
+            buf_append_u8(out, true);
+            buf_append_sized(out, bytes_of_text(s->setting->name));
+            buf_append_sized(out, buf_bytes(&s->text));
+            buf_append_u64(out, s->version);
+            buf_append_u64(out, s->configured);
+            buf_append_u64(out, (uint64_t)((int64_t)(now_us(m) / MS_US) - s->set_ms));
+        }
+    }
+    buf_append_u8(out, false);
+}
+
+void state_take(struct remote *m, uint32_t node, struct decoder *d)
+{
+    bool is_monitoring = decode_bool(d);
+    uint64_t unpause_version = decode_version(d);
+    if (d->has_failed) {
+        return;
+    }
+    remote_set_monitoring(m, node, is_monitoring);
+    take_unpause(m, unpause_version);
+    while (decode_bool(d)) {
+        take_pause(m, d);
+    }
+    while (decode_bool(d)) {
+        take_setting(m, d);
+    }
+}
