@@ -12,6 +12,7 @@
 
 struct uv_dial {
     struct env_conn *conn;
+    struct env_conn *shown;
     struct uv_lookup_waiter waiter;
     struct uv_found found; /* Its failure is that of the last attempt. */
     unsigned first;
@@ -28,7 +29,7 @@ static void on_poll_closed(uv_handle_t *handle)
 
 static void end_attempt(struct uv_dial *d)
 {
-    d->conn->is_resolving = false;
+    d->shown->is_resolving = false;
     list_remove(&d->waiter.link);
     env_timer_stop(d->conn->env, &d->timer);
     if (d->poll != NULL) {
@@ -50,7 +51,7 @@ void uv_dial_cancel(struct uv_dial *d)
 static void finish(struct uv_dial *d, int fd)
 {
     struct env_conn *conn = d->conn;
-    conn->failure = fd < 0 ? d->found.failure : NULL;
+    d->shown->failure = fd < 0 ? d->found.failure : NULL;
     uv_dial_cancel(d);
     uv_net_dialled(conn, fd);
 }
@@ -140,16 +141,23 @@ static const char *begin(struct uv_dial *d, const char *address)
         attempt(d);
     } else if (!parts.is_bracketed) {
         complaint = uv_lookup_start(uv_env_of(d->conn->env), &parts, &d->waiter);
-        d->conn->is_resolving = complaint == NULL;
+        d->shown->is_resolving = complaint == NULL;
         fail_after(d, LIMIT_LOOKUP_MS, "the look-up of the name takes too long");
     }
     return complaint;
 }
 
-struct uv_dial *uv_dial_start(struct env_conn *conn, const char *address, bool has_descriptor)
+struct uv_dial *uv_dial_start(struct env_conn *conn,
+                              struct env_conn *shown,
+                              const char *address,
+                              bool has_descriptor)
 {
     struct uv_dial *d = mem_alloc(sizeof *d);
-    *d = (struct uv_dial){.conn = conn, .waiter.done = on_found, .timer.cb = on_timer, .fd = -1};
+    *d = (struct uv_dial){.conn = conn,
+                          .shown = shown,
+                          .waiter.done = on_found,
+                          .timer.cb = on_timer,
+                          .fd = -1};
     list_init(&d->waiter.link);
     const char *complaint = has_descriptor ? begin(d, address) : uv_errno_text(UV_EMFILE);
     if (complaint != NULL) {

@@ -33,8 +33,9 @@ struct env *uv_env_port(struct uv_env *env);
 unsigned uv_env_keep_files(struct uv_env *env, unsigned least, unsigned most);
 
 /*
- * Starts I/O threads beside the loop, and returns how many: fewer than `count` if that exceeds
- * UV_IO_THREADS_MAX or file descriptors are scarce. Call it at most once, before the loop runs.
+ * Starts I/O threads for clients, and returns how many: fewer than `count` if that exceeds
+ * UV_IO_THREADS_MAX or file descriptors are scarce. Unless that is 0, one more serves the peers.
+ * Call it at most once, before the loop runs.
  */
 unsigned uv_env_start_io_threads(struct uv_env *env, unsigned count, bool is_always_active);
 

@@ -123,8 +123,14 @@ const char *uv_lookup_start(struct uv_env *env,
 /* Waits for no thread. All waiters must be gone. */
 void uv_lookup_close(struct uv_env *env);
 
-/* uv_dial.c connects. Unless a dial is cancelled, it frees itself and calls uv_net_dialled. */
-struct uv_dial *uv_dial_start(struct env_conn *conn, const char *address, bool has_descriptor);
+/*
+ * uv_dial.c connects. Unless a dial is cancelled, it frees itself and calls uv_net_dialled. Its
+ * progress is noted in `shown`, which is the connection that the owner sees.
+ */
+struct uv_dial *uv_dial_start(struct env_conn *conn,
+                              struct env_conn *shown,
+                              const char *address,
+                              bool has_descriptor);
 void uv_dial_cancel(struct uv_dial *d);
 
 /* uv_bind.c implements env_listen. */
@@ -156,6 +162,8 @@ bool uv_net_write(struct env_conn *conn, struct bytes bytes);
 /* This writes even while output waits. One drained() follows when all of it is sent. */
 bool uv_net_append(struct env_conn *conn, struct bytes bytes);
 size_t uv_net_unsent(struct env_conn *conn);
+/* Returns -1 while there is no socket. */
+int uv_net_descriptor(struct env_conn *conn);
 void uv_net_keep_alive(struct env_conn *conn, uint32_t silence_s);
 void uv_net_pause(struct env_conn *conn);
 void uv_net_resume(struct env_conn *conn);
@@ -171,7 +179,10 @@ void uv_hangup_init(struct uv_env *env);
 void uv_hangup_watch(struct uv_env *env, int fd, struct env_conn *conn);
 void uv_hangup_close(struct uv_env *env);
 
-/* uv_io_conn.c lends sockets to I/O threads. This returns the connection for the owner. */
+/*
+ * uv_io_conn.c lends sockets to I/O threads. This returns the connection for the owner. One that is
+ * being dialled has neither a listener nor a descriptor.
+ */
 struct env_conn *uv_io_wrap(struct uv_io *io,
                             const struct env_listener *listener,
                             struct env_conn *inner,

@@ -8,21 +8,9 @@
 #include <stdatomic.h>
 
 #include "base/limits.h"
+#include "env/io_policy.h"
 #include "uv_internal.h"
 
-/*
- * A thread adds two wake-ups to a command, which pays only if the loop has other clients to serve
- * meanwhile. So the threads work after a period with so many reads and writes, on so many sockets.
- * They go on until the calls fall to a quarter, because moving a socket has a cost too.
- */
-#define IO_PERIOD_MS 100u
-#define IO_ACTIVE_CALLS 1000u
-#define IO_ACTIVE_CONNS 8u
-/* While a thread is awake, reports gather up to this number and this age (UV-17). */
-#define IO_GATHER_REPORTS 32u
-#define IO_GATHER_US 1000u
-/* The loop gives a thread at most this much output of one socket. */
-#define IO_OUTPUT_BYTES_MAX (16u * KIB)
 /* A thread takes no more work while the grown buffers of its sockets hold this much (UV-14). */
 #define IO_HELD_BYTES_MAX (1u * MIB)
 /* An empty buffer of a socket keeps up to this much memory. */
@@ -41,9 +29,9 @@ struct io_socket {
     struct list spare_link;  /* This and `conn` belong to the loop. */
     struct io_conn *conn;    /* NULL while it is spare */
 
-    uv_mutex_t lock; /* guards the fields below, and the thread's use of the descriptor */
+    uv_mutex_t lock; /* guards the fields below */
     int fd;
-    const struct env_listener *listener;
+    const struct env_listener *listener; /* NULL if it was dialled */
     struct env_cipher *cipher;
     struct buf input;   /* plain text for the owner */
     struct buf outline; /* of the first outlined_bytes of `input` */
@@ -51,6 +39,7 @@ struct io_socket {
     struct buf unsealed; /* follows `output`, once the cipher has sealed it */
     struct buf output;
     size_t held_bytes; /* its part of thread->held_bytes */
+    bool is_in_call;   /* The thread uses the descriptor, and has given up the lock meanwhile. */
     bool is_queued;
     bool is_reported;
     bool may_read; /* It is in the thread's epoll set. */
@@ -66,6 +55,8 @@ struct io_thread {
     int epoll_fd;
     int wake_fd;
     atomic_size_t held_bytes;
+    uv_cond_t call_over; /* for is_in_call of its sockets */
+    bool serves_peers;
 
     /* These are guarded by io->lock. */
     struct list sends;
@@ -83,35 +74,37 @@ struct io_thread {
     uint64_t yields_paid_us; /* when the bucket of slow yields is empty again */
     char read_buffer[UV_READ_BUFFER_BYTES];
     struct buf scratch;
+    struct buf sending; /* the output of a socket, for the length of a call */
 };
 
 struct uv_io {
     struct env filter; /* the env of the connections that owners see */
     struct uv_env *env;
-    struct io_thread *threads;
+    struct io_thread *threads; /* The last one serves the peers, and no client (UV-21). */
     unsigned thread_count;
     struct list conns;  /* struct io_conn */
     struct buf input;   /* what read() borrows */
     struct buf outline; /* of `input` */
     struct buf scratch; /* for the loop's own use of a cipher */
     bool has_sends;     /* Some thread has gathered sends. */
-
-    bool is_always_active;
-    struct env_timer period_timer;
-    uint64_t period;
-    unsigned period_calls; /* reads and writes */
-    unsigned period_conns; /* the connections that had any */
+    struct io_load load;
 
     /* Before libuv 1.45, a loop that preempts the sender of a uv_async_t spins. */
     int wake_fd;
     uv_poll_t wake;
-    uv_mutex_t lock;           /* guards the fields below; no other lock is taken under it */
-    struct list reports;       /* struct io_socket that the loop should look at */
-    unsigned gathered_reports; /* those for which the loop has not been woken */
-    uint64_t gathered_since_us;
+    uv_mutex_t lock;     /* guards the fields below; no other lock is taken under it */
+    struct list reports; /* struct io_socket that the loop should look at */
+    struct io_gathering gathering;
     unsigned awake_count;
     bool is_ending;
 };
+
+static inline void io_swap(struct buf *a, struct buf *b)
+{
+    struct buf was_a = *a;
+    *a = *b;
+    *b = was_a;
+}
 
 void io_thread_start(struct io_thread *t, struct uv_io *io);
 bool io_thread_has_room(struct io_thread *t);
@@ -124,10 +117,15 @@ struct io_socket *io_socket_acquire(struct io_thread *t,
                                     int fd,
                                     struct io_conn *conn);
 void io_socket_release(struct io_socket *s);
+/* This also waits until the thread does not use the descriptor (UV-13). */
 void io_socket_lock(struct io_socket *s);
+/* This does not, so it only allows taking input and adding output. */
+void io_socket_lock_buffers(struct io_socket *s);
 void io_socket_unlock(struct io_socket *s);
 
 /* The callers of these hold the socket's lock. */
+/* Turns the second kind of lock into the first. Any field may change meanwhile. */
+void io_socket_await_call(struct io_socket *s);
 /* Sets may_read, unless the kernel has no room to watch the socket. */
 void io_socket_start_reading(struct io_socket *s);
 void io_socket_stop_reading(struct io_socket *s);

@@ -20,7 +20,7 @@ struct io_conn {
     struct uv_io *io;
     struct io_socket *socket;
     struct list link;
-    uint64_t period; /* the last one in which it was counted */
+    struct io_use use;
     bool has_cipher;
     bool is_lent; /* The thread reads it, or has stopped and will report that. */
     bool is_paused;
@@ -42,34 +42,10 @@ static struct io_conn *conn_of(struct env_conn *outer)
     return container_of(outer, struct io_conn, outer);
 }
 
-/* ---- load ------------------------------------------------------------------------------------ */
-
-static void on_period_over(struct env_timer *timer)
-{
-    struct uv_io *io = container_of(timer, struct uv_io, period_timer);
-    struct env *env = &io->env->port;
-    unsigned calls = env->io_threads.is_active ? IO_ACTIVE_CALLS / 4 : IO_ACTIVE_CALLS;
-    bool is_busy = io->period_calls >= calls && io->period_conns >= IO_ACTIVE_CONNS;
-    env->io_threads.is_active = is_busy || io->is_always_active;
-    io->period++;
-    io->period_calls = 0;
-    io->period_conns = 0;
-    if (is_busy) {
-        env_timer_start(env, timer, IO_PERIOD_MS);
-    }
-}
-
 /* Counts a read or a write, and returns whether the connection's thread is to be used. */
 static bool count_call(struct io_conn *c)
 {
-    struct uv_io *io = c->io;
-    io->period_calls++;
-    if (c->period != io->period) {
-        c->period = io->period;
-        io->period_conns++;
-        env_timer_start_if_idle(&io->env->port, &io->period_timer, IO_PERIOD_MS);
-    }
-    return io->env->port.io_threads.is_active && io_thread_has_room(c->socket->thread);
+    return io_load_count(&c->io->load, &c->use) && io_thread_has_room(c->socket->thread);
 }
 
 /* ---- output, under the socket's lock --------------------------------------------------------- */
@@ -167,13 +143,6 @@ static void recall_input(struct io_conn *c)
     io_socket_unlock(s);
 }
 
-static void swap(struct buf *a, struct buf *b)
-{
-    struct buf was_a = *a;
-    *a = *b;
-    *b = was_a;
-}
-
 /* The caller holds the socket's lock. The input of a paused connection stays where it is. */
 static struct news take_news(struct io_conn *c)
 {
@@ -186,8 +155,8 @@ static struct news take_news(struct io_conn *c)
     if (c->is_paused) {
         return news;
     }
-    swap(&c->io->input, &s->input);
-    swap(&c->io->outline, &s->outline);
+    io_swap(&c->io->input, &s->input);
+    io_swap(&c->io->outline, &s->outline);
     s->outlined_bytes = 0;
     if (s->has_cipher_stopped) {
         news.stopped_cipher = s->cipher;
@@ -220,9 +189,9 @@ static void tell_news(struct io_conn *c, struct news news)
         io_socket_unlock(c->socket);
         news.stopped_cipher->returned(news.stopped_cipher);
     }
-    if (news.has_broken) {
+    if (news.has_broken && c->outer.events->broken != NULL) {
         uv_net_hung_up(c->inner);
-    } else if (news.has_ended && wants_input(c)) {
+    } else if ((news.has_ended || news.has_broken) && wants_input(c)) {
         tell_ended(c);
     }
 }
@@ -230,7 +199,10 @@ static void tell_news(struct io_conn *c, struct news news)
 static void take_report(struct io_socket *s)
 {
     struct io_conn *c = s->conn;
-    io_socket_lock(s);
+    io_socket_lock_buffers(s);
+    if (s->has_cipher_stopped) {
+        io_socket_await_call(s);
+    }
     s->is_reported = false;
     if (c == NULL || c->is_closing) {
         io_socket_unlock(s);
@@ -255,7 +227,7 @@ static void on_reports(uv_poll_t *wake, int status, int events)
     struct list reports;
     uv_mutex_lock(&io->lock);
     list_take_all(&reports, &io->reports);
-    io->gathered_reports = 0;
+    io->gathering.reports = 0;
     uv_mutex_unlock(&io->lock);
     list_drain(link, &reports) {
         take_report(container_of(link, struct io_socket, report_link));
@@ -263,6 +235,15 @@ static void on_reports(uv_poll_t *wake, int status, int events)
 }
 
 /* ---- events of the inner connection ---------------------------------------------------------- */
+
+static void on_connected(struct env_conn *inner)
+{
+    struct io_conn *c = inner->owner;
+    io_socket_lock(c->socket);
+    c->socket->fd = uv_net_descriptor(inner);
+    io_socket_unlock(c->socket);
+    c->outer.events->connected(&c->outer);
+}
 
 static void on_read(struct env_conn *inner, struct bytes bytes)
 {
@@ -277,8 +258,7 @@ static void on_read(struct env_conn *inner, struct bytes bytes)
     } else {
         c->outer.events->read(&c->outer, bytes);
     }
-    /* A thread would only add a copy to bulk input. */
-    if (count_call(c) && wants_input(c) && bytes.size < UV_READ_BUFFER_BYTES / 2) {
+    if (count_call(c) && wants_input(c) && bytes.size < IO_BULK_INPUT_BYTES) {
         lend(c);
     }
 }
@@ -319,7 +299,16 @@ static void on_closed(struct env_conn *inner)
     conn_destroy(c);
 }
 
-static const struct env_conn_events inner_events = {
+/* A peer has no broken(), so that it gets all input that has come before a reset. */
+static const struct env_conn_events peer_events = {
+    .connected = on_connected,
+    .read = on_read,
+    .ended = on_ended,
+    .drained = on_drained,
+    .closed = on_closed,
+};
+
+static const struct env_conn_events client_events = {
     .read = on_read,
     .ended = on_ended,
     .broken = on_broken,
@@ -334,13 +323,15 @@ static bool conn_write(struct env_conn *outer, struct bytes bytes)
     struct io_conn *c = conn_of(outer);
     struct io_socket *s = c->socket;
     ensure(!c->is_closing && !c->owes_drained);
-    io_socket_lock(s);
+    io_socket_lock_buffers(s);
     bool is_small = s->output.size + s->unsealed.size + bytes.size <= IO_OUTPUT_BYTES_MAX;
     if (bytes.size == 0) {
+        io_socket_await_call(s);
         recall_output(c); /* The owner asks whether the socket has taken everything (UV-15). */
     } else if (count_call(c) && is_small && !c->is_blocked) {
         send_on_thread(c, bytes);
     } else {
+        io_socket_await_call(s);
         send_on_loop(c, bytes);
     }
     io_socket_unlock(s);
@@ -418,20 +409,32 @@ static const struct env_ops outer_ops = {
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
 
+static struct io_thread *choose_thread(struct uv_io *io, bool is_peer)
+{
+    struct io_thread *of_peers = &io->threads[io->thread_count - 1];
+    struct io_thread *least = is_peer ? of_peers : io->threads;
+    for (struct io_thread *t = least; t < of_peers; t++) {
+        if (t->socket_count < least->socket_count) {
+            least = t;
+        }
+    }
+    return least;
+}
+
 struct env_conn *uv_io_wrap(struct uv_io *io,
                             const struct env_listener *listener,
                             struct env_conn *inner,
                             int fd)
 {
-    struct io_thread *least = &io->threads[0];
-    for (unsigned i = 1; i < io->thread_count; i++) {
-        least = io->threads[i].socket_count < least->socket_count ? &io->threads[i] : least;
-    }
+    bool is_peer = listener == NULL || listener->is_reserved;
     struct io_conn *c = mem_alloc(sizeof *c);
-    *c = (struct io_conn){.outer.env = &io->filter, .inner = inner, .io = io};
-    c->socket = io_socket_acquire(least, listener, fd, c);
+    *c = (struct io_conn){.outer.env = &io->filter,
+                          .inner = inner,
+                          .io = io,
+                          .use.is_peer = is_peer};
+    c->socket = io_socket_acquire(choose_thread(io, is_peer), listener, fd, c);
     list_append(&io->conns, &c->link);
-    inner->events = &inner_events;
+    inner->events = is_peer ? &peer_events : &client_events;
     inner->owner = c;
     return &c->outer;
 }
@@ -449,12 +452,10 @@ unsigned uv_env_start_io_threads(struct uv_env *env, unsigned count, bool is_alw
     *io = (struct uv_io){
         .filter.ops = &outer_ops,
         .env = env,
-        .threads = mem_alloc_zero(count * sizeof *io->threads),
-        .thread_count = count,
-        .is_always_active = is_always_active,
-        .period_timer.cb = on_period_over,
-        .period = 1,
+        .threads = mem_alloc_zero((count + 1) * sizeof *io->threads),
+        .thread_count = count + 1,
     };
+    io_load_init(&io->load, &env->port, is_always_active);
     list_init(&io->conns);
     list_init(&io->reports);
     buf_init(&io->input, IO_BUFFER_BYTES_MAX);
@@ -468,12 +469,11 @@ unsigned uv_env_start_io_threads(struct uv_env *env, unsigned count, bool is_alw
     failed = uv_poll_start(&io->wake, UV_READABLE, on_reports);
     ensure(failed == 0);
     io->wake.data = io;
-    for (unsigned i = 0; i < count; i++) {
+    for (unsigned i = 0; i < io->thread_count; i++) {
         io_thread_start(&io->threads[i], io);
     }
     env->io = io;
-    env->conn_count_max -= count * THREAD_FILES;
-    env->port.io_threads.is_active = is_always_active;
+    env->conn_count_max -= count * THREAD_FILES; /* That for peers uses UV_FILE_RESERVE. */
     return count;
 }
 
@@ -505,6 +505,6 @@ void uv_io_close(struct uv_env *env)
     for (unsigned i = 0; i < io->thread_count; i++) {
         io_thread_stop(&io->threads[i]);
     }
-    env_timer_stop(&env->port, &io->period_timer);
+    io_load_deinit(&io->load);
     uv_close((uv_handle_t *)&io->wake, on_wake_closed);
 }

@@ -14,17 +14,42 @@
 #include "uv_env.h"
 #include "uv_io.h"
 
-/* A pass of a thread makes at most this many reads. */
-#define EVENTS_BATCH 64
 /* A leaky bucket limits what yields take beyond IO_GATHER_US to one part in so many of all time. */
 #define YIELD_PARTS 16u
 #define YIELD_BUCKET_US 250000u
 
 /* ---- sockets --------------------------------------------------------------------------------- */
 
-void io_socket_lock(struct io_socket *s)
+void io_socket_lock_buffers(struct io_socket *s)
 {
     uv_mutex_lock(&s->lock);
+}
+
+void io_socket_await_call(struct io_socket *s)
+{
+    while (s->is_in_call) {
+        uv_cond_wait(&s->thread->call_over, &s->lock);
+    }
+}
+
+void io_socket_lock(struct io_socket *s)
+{
+    io_socket_lock_buffers(s);
+    io_socket_await_call(s);
+}
+
+/* The loop comes to a peer's socket in most turns, and would often wait for the kernel too. */
+static void begin_call(struct io_socket *s)
+{
+    s->is_in_call = true;
+    uv_mutex_unlock(&s->lock);
+}
+
+static void end_call(struct io_socket *s)
+{
+    uv_mutex_lock(&s->lock);
+    s->is_in_call = false;
+    uv_cond_signal(&s->thread->call_over);
 }
 
 /* Small buffers are not counted, so that a usual command does not touch the shared counter. */
@@ -176,6 +201,19 @@ static void set_awake(struct io_thread *t, bool is_awake)
     t->is_awake = is_awake;
 }
 
+/* The caller holds io->lock. */
+static void take_sends(struct io_thread *t, struct list *out_sends)
+{
+    if (!t->serves_peers) {
+        list_take_all(out_sends, &t->sends);
+        return;
+    }
+    list_init(out_sends);
+    for (unsigned i = 0; i < IO_PASS_PEER_WRITES && !list_is_empty(&t->sends); i++) {
+        list_append(out_sends, list_take_first(&t->sends));
+    }
+}
+
 /* Takes the thread's sends, and wakes the others that have some. Returns false if it is to end. */
 static bool begin_pass(struct io_thread *t, struct list *out_sends)
 {
@@ -191,7 +229,7 @@ static bool begin_pass(struct io_thread *t, struct list *out_sends)
             sleepers[count++] = &io->threads[i];
         }
     }
-    list_take_all(out_sends, &t->sends);
+    take_sends(t, out_sends);
     bool is_ending = io->is_ending;
     uv_mutex_unlock(&io->lock);
     for (unsigned i = 0; i < count; i++) {
@@ -208,18 +246,10 @@ static bool end_pass(struct io_thread *t, bool has_worked)
     uv_mutex_lock(&io->lock);
     bool stays_awake = has_worked || !list_is_empty(&t->sends);
     set_awake(t, stays_awake);
-    if (io->gathered_reports == 0) {
-        io->gathered_since_us = now;
-    }
     list_move_all(&io->reports, &t->reports);
-    io->gathered_reports += t->report_count;
+    bool wakes_loop =
+        io_gather(&io->gathering, t->report_count, t->serves_peers, io->awake_count, now);
     t->report_count = 0;
-    bool is_due = io->awake_count == 0 || io->gathered_reports >= IO_GATHER_REPORTS ||
-                  now >= io->gathered_since_us + IO_GATHER_US;
-    bool wakes_loop = is_due && io->gathered_reports > 0;
-    if (wakes_loop) {
-        io->gathered_reports = 0;
-    }
     uv_mutex_unlock(&io->lock);
     if (wakes_loop) {
         int failed = eventfd_write(io->wake_fd, 1);
@@ -252,7 +282,7 @@ static void yield_core(struct io_thread *t)
 static void extend_outline(struct io_socket *s)
 {
     size_t done = s->outlined_bytes;
-    if (s->listener->outline != NULL && done < s->input.size) {
+    if (s->listener != NULL && s->listener->outline != NULL && done < s->input.size) {
         struct bytes rest = bytes_of(s->input.data + done, s->input.size - done);
         s->outlined_bytes += s->listener->outline(rest, &s->outline);
     }
@@ -266,10 +296,14 @@ static bool receive(struct io_thread *t, struct io_socket *s)
         return false;
     }
     ensure(s->input.size < sizeof t->read_buffer);
-    ssize_t size = recv(s->fd, t->read_buffer, sizeof t->read_buffer - s->input.size, 0);
+    size_t room = sizeof t->read_buffer - s->input.size;
+    begin_call(s);
+    ssize_t size = recv(s->fd, t->read_buffer, room, 0);
+    int error = errno;
+    end_call(s);
     if (size <= 0) {
         s->has_ended = size == 0;
-        s->has_broken = size < 0 && errno != EAGAIN && errno != EINTR;
+        s->has_broken = size < 0 && error != EAGAIN && error != EINTR;
         return !s->has_ended && !s->has_broken;
     }
     io_socket_add_input(s, bytes_of(t->read_buffer, (size_t)size), &t->scratch);
@@ -295,12 +329,19 @@ static void send_output(struct io_socket *s)
 {
     s->may_send = false;
     io_socket_seal(s);
-    ssize_t sent = send(s->fd, s->output.data, s->output.size, MSG_NOSIGNAL);
-    buf_drop_front(&s->output, sent > 0 ? (size_t)sent : 0);
-    if (s->output.size == 0) {
-        buf_clear(&s->output, IO_BYTES_KEPT);
+    struct buf *sending = &s->thread->sending;
+    io_swap(sending, &s->output);
+    begin_call(s);
+    ssize_t sent = send(s->fd, sending->data, sending->size, MSG_NOSIGNAL);
+    end_call(s);
+    buf_drop_front(sending, sent > 0 ? (size_t)sent : 0);
+    bool has_rest = sending->size > 0;
+    if (has_rest) {
+        buf_append_bytes(sending, buf_bytes(&s->output)); /* The loop may have added some. */
+        io_swap(sending, &s->output);
     }
-    if (s->output.size > 0 || s->has_cipher_stopped) {
+    buf_clear(sending, IO_BYTES_KEPT);
+    if (has_rest || s->has_cipher_stopped) {
         io_socket_report(s);
     }
 }
@@ -321,12 +362,13 @@ static void serve_sends(struct list *sends)
 static void run(void *arg)
 {
     struct io_thread *t = arg;
-    (void)pthread_setname_np(pthread_self(), "dougong-io"); /* It is only for `top -H`. */
+    /* The name is only for `top -H`. */
+    (void)pthread_setname_np(pthread_self(), t->serves_peers ? "dougong-peers" : "dougong-io");
     bool is_awake = false;
     bool goes_on = true;
     while (goes_on) {
-        struct epoll_event events[EVENTS_BATCH];
-        int count = epoll_wait(t->epoll_fd, events, EVENTS_BATCH, is_awake ? 0 : -1);
+        struct epoll_event events[IO_PASS_READS];
+        int count = epoll_wait(t->epoll_fd, events, IO_PASS_READS, is_awake ? 0 : -1);
         ensure(count >= 0 || errno == EINTR);
         struct list sends;
         goes_on = begin_pass(t, &sends);
@@ -338,7 +380,7 @@ static void run(void *arg)
             }
         }
         is_awake = end_pass(t, has_worked);
-        if (has_worked) {
+        if (has_worked && !t->serves_peers) {
             yield_core(t);
         }
     }
@@ -346,7 +388,7 @@ static void run(void *arg)
 
 /* ---- the loop's calls ------------------------------------------------------------------------ */
 
-/* A wake-up costs as much as a command, so the loop makes at most one. */
+/* A wake-up costs as much as a command, so the loop makes at most one. Peers come first. */
 void uv_io_flush(struct uv_io *io)
 {
     if (io == NULL || !io->has_sends) {
@@ -355,8 +397,8 @@ void uv_io_flush(struct uv_io *io)
     io->has_sends = false;
     struct io_thread *first = NULL;
     uv_mutex_lock(&io->lock);
-    for (unsigned i = 0; i < io->thread_count; i++) {
-        struct io_thread *t = &io->threads[i];
+    for (unsigned i = io->thread_count; i > 0; i--) {
+        struct io_thread *t = &io->threads[i - 1];
         list_move_all(&t->sends, &t->gathered);
         if (!t->is_awake && !list_is_empty(&t->sends)) {
             set_awake(t, true);
@@ -373,15 +415,19 @@ void uv_io_flush(struct uv_io *io)
 void io_thread_start(struct io_thread *t, struct uv_io *io)
 {
     t->io = io;
+    t->serves_peers = t == &io->threads[io->thread_count - 1];
     list_init(&t->sends);
     list_init(&t->gathered);
     list_init(&t->spares);
     list_init(&t->reports);
     buf_init(&t->scratch, IO_BUFFER_BYTES_MAX);
+    buf_init(&t->sending, IO_BUFFER_BYTES_MAX);
     t->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
     t->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     struct epoll_event wanted = {.events = EPOLLIN | EPOLLET, .data.ptr = NULL};
     int failed = epoll_ctl(t->epoll_fd, EPOLL_CTL_ADD, t->wake_fd, &wanted);
+    ensure(failed == 0);
+    failed = uv_cond_init(&t->call_over);
     ensure(failed == 0);
     failed = uv_thread_create(&t->id, run, t);
     ensure(failed == 0);
@@ -406,6 +452,8 @@ void io_thread_deinit(struct io_thread *t)
         mem_free(s);
     }
     buf_deinit(&t->scratch);
+    buf_deinit(&t->sending);
+    uv_cond_destroy(&t->call_over);
     (void)close(t->wake_fd);
     (void)close(t->epoll_fd);
 }

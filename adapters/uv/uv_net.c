@@ -384,10 +384,16 @@ static void keep_alive(struct uv_env *env, int fd, uint32_t silence_s)
     }
 }
 
-void uv_net_keep_alive(struct env_conn *port, uint32_t silence_s)
+int uv_net_descriptor(struct env_conn *port)
 {
     uv_os_fd_t fd = -1;
-    if (uv_fileno((uv_handle_t *)&conn_of(port)->tcp, &fd) == 0) {
+    return uv_fileno((uv_handle_t *)&conn_of(port)->tcp, &fd) == 0 ? fd : -1;
+}
+
+void uv_net_keep_alive(struct env_conn *port, uint32_t silence_s)
+{
+    int fd = uv_net_descriptor(port);
+    if (fd >= 0) {
         keep_alive(uv_env_of(port->env), fd, silence_s);
     }
 }
@@ -445,7 +451,7 @@ static void accept_conn(struct listener *l, int fd, const struct sockaddr_storag
     port->local = find_local(l, c, fd);
     l->port->accepted(l->port, port, text);
     ensure(port->events != NULL);
-    ensure(!has_threads || c->is_closing || port->events->broken != NULL);
+    ensure(!has_threads || c->is_closing || (port->events->broken == NULL) == l->port->is_reserved);
     watch_hangup(c, fd);
     if (!c->is_closing && !c->is_paused) {
         start_reading(c);
@@ -628,11 +634,15 @@ struct env_conn *uv_net_connect(struct env *port,
     ensure(events->connected != NULL);
     struct uv_env *env = uv_env_of(port);
     struct conn *c = conn_create(env, NULL);
-    c->port.events = events;
-    c->port.owner = owner;
-    c->dial =
-        uv_dial_start(&c->port, address, env->conn_count <= env->conn_count_max + CONNECT_RESERVE);
-    return &c->port;
+    bool has_threads = env->io != NULL && events->broken == NULL;
+    struct env_conn *shown = has_threads ? uv_io_wrap(env->io, NULL, &c->port, -1) : &c->port;
+    shown->events = events;
+    shown->owner = owner;
+    c->dial = uv_dial_start(&c->port,
+                            shown,
+                            address,
+                            env->conn_count <= env->conn_count_max + CONNECT_RESERVE);
+    return shown;
 }
 
 /* ---- shutdown -------------------------------------------------------------------------------- */

@@ -133,7 +133,7 @@ struct env_listener {
      * they use no others. One that is closing may be cut short to make room.
      */
     uint32_t own_files;
-    /* I/O threads may serve its connections (UV-12), which must then have broken(). */
+    /* I/O threads may serve its connections (UV-12); if it is reserved, as peers (UV-21). */
     bool allows_threads;
     /*
      * If set, an I/O thread may call this pure function to parse what it has read. It appends at

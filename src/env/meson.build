@@ -2,6 +2,7 @@ env_lib = static_library(
     'room_env',
     files(
         'env.c',
+        'io_policy.c',
         'timers.c',
     ),
     include_directories: root_inc,

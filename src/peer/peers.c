@@ -421,8 +421,12 @@ struct peers *peers_create(struct env *env,
     p->options = *options;
     p->events = events;
     p->owner = owner;
-    p->listener =
-        (struct env_listener){.accepted = peers_accepted, .owner = p, .is_reserved = true};
+    p->listener = (struct env_listener){
+        .accepted = peers_accepted,
+        .owner = p,
+        .is_reserved = true,
+        .allows_threads = true,
+    };
     p->more.cb = on_more;
     p->judge_timer.cb = peers_judge_due;
     list_init(&p->conns);

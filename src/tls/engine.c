@@ -15,6 +15,7 @@
 
 struct tls_engine {
     SSL *ssl;
+    X509 *certificate;  /* the other side's, kept so that no question has to touch `ssl` (TLS-5) */
     struct bytes input; /* These two are set for the length of a call. */
     struct buf *output;
     size_t shaken_bytes; /* input that the handshake has used */
@@ -217,6 +218,7 @@ void tls_engine_destroy(struct tls_engine *s)
 {
     if (s != NULL) {
         SSL_free(s->ssl);
+        X509_free(s->certificate);
         mem_free(s);
     }
 }
@@ -246,6 +248,9 @@ enum tls_step tls_engine_shake(struct tls_engine *s, struct bytes *input, struct
     }
     if (s->shaken_bytes > LIMIT_TLS_HANDSHAKE_BYTES) {
         return fail(s, "its handshake is too large", "");
+    }
+    if (result == 1 && s->certificate == NULL) {
+        s->certificate = SSL_get1_peer_certificate(s->ssl);
     }
     return result == 1 ? TLS_STEP_SHAKEN : TLS_STEP_WAITS;
 }
@@ -303,7 +308,7 @@ void tls_engine_end(struct tls_engine *s, struct buf *output)
 
 bool tls_engine_fits(const struct tls_engine *s, const char *address)
 {
-    X509 *certificate = SSL_get0_peer_certificate(s->ssl);
+    X509 *certificate = s->certificate;
     return certificate != NULL && tls_certificate_fits(certificate, address);
 }
 
@@ -315,7 +320,7 @@ bool tls_engine_is_own_host(const struct tls_engine *s, const char *address)
 
 bool tls_engine_has_certificate(const struct tls_engine *s)
 {
-    return SSL_get0_peer_certificate(s->ssl) != NULL;
+    return s->certificate != NULL;
 }
 
 static bool names_a_host(const X509 *certificate)
@@ -333,7 +338,7 @@ static bool names_a_host(const X509 *certificate)
 /* Where nodes dial with separate certificates, those need not be valid for servers. */
 const char *tls_engine_why_no_node(const struct tls_engine *s)
 {
-    X509 *certificate = SSL_get0_peer_certificate(s->ssl);
+    X509 *certificate = s->certificate;
     if (certificate == NULL || !names_a_host(certificate)) {
         return "the certificate names no host, so it is not that of a node";
     }

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""I/O threads: the option, and clients with and without TLS. `make test-threads` runs more."""
+"""I/O threads: the option, and clients and peers, also with TLS. `make test-threads` runs more."""
 
 import contextlib
 import os
@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import helpers  # noqa: F401
-from certificates import TlsClient, TlsNode, await_line, tool
+from certificates import TlsClient, TlsNode, await_line, node_files, tool
 from cluster import Cluster
 from lib import BINARY, REPLY_SECONDS, Client, Server, check, check_eq, run, temp_dir, wait_until
 
@@ -23,9 +23,9 @@ def figure(client: Client, name: str) -> int:
     return int(client.call("INFO").decode().partition(f"\n{name}:")[2].split()[0])
 
 
-def cpu_of_threads(node: Server) -> list[str]:
+def cpu_of_threads(node: Server, name: str = "dougong-io") -> list[str]:
     tasks = sorted(Path(f"/proc/{node.process.pid}/task").iterdir())
-    own = [task for task in tasks if (task / "comm").read_text() == "dougong-io\n"]
+    own = [task for task in tasks if (task / "comm").read_text() == f"{name}\n"]
     return [(task / "schedstat").read_text() for task in own]
 
 
@@ -140,6 +140,24 @@ def test_a_cluster_answers_clients_that_have_ended_their_input() -> None:
             client.socket.shutdown(socket.SHUT_WR)
             check_eq([client.read() for _ in range(500)], list(range(1, 501)), "replies")
             check_eq(client.socket.recv(1), b"", "the end")
+
+
+def test_a_thread_serves_encrypted_peers_across_a_kill() -> None:
+    """The first node dials both others, and the last one accepts both. Neither has clients."""
+    cluster = Cluster(groups=1, more=[*THREADS, "--tls-cluster", "yes", *node_files()]).start()
+    first, gateway, last = cluster.nodes
+    first.kill()
+    first.start()
+    cluster.wait_ready()
+    with first.client() as dialling, last.client() as accepting:
+        for client in dialling, accepting:
+            client.call("CONFIG", "RESETSTAT")
+        converse_all([gateway.client() for _ in range(3)])
+        for client in dialling, accepting:
+            for kind in ("reads", "writes"):
+                check(figure(client, f"io_threaded_{kind}_processed") > 10, f"too few {kind}")
+    check_eq(len(cpu_of_threads(first, "dougong-peers")), 1, "threads for peers")
+    cluster.stop_all()
 
 
 if __name__ == "__main__":

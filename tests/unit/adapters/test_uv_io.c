@@ -19,6 +19,7 @@ struct pair {
     size_t read_at_return;
     size_t outlined;
     bool echoes;
+    bool is_connected;
     bool is_paused;
     bool is_blocked;
     bool is_ended;
@@ -78,6 +79,19 @@ static void on_closed(struct env_conn *conn)
 {
     ((struct pair *)conn->owner)->is_closed = true;
 }
+
+static void on_connected(struct env_conn *conn)
+{
+    ((struct pair *)conn->owner)->is_connected = true;
+}
+
+static const struct env_conn_events peer_events = {
+    .connected = on_connected,
+    .read = on_read,
+    .ended = on_ended,
+    .drained = on_unblocked,
+    .closed = on_closed,
+};
 
 static void stop_loop(void *owner)
 {
@@ -152,6 +166,17 @@ static struct pair *open_lent(void)
     say(p, "x");
     RUN_UNTIL(p->read.size == 1);
     p->read.size = 0;
+    return p;
+}
+
+static struct pair *open_peer(void)
+{
+    const struct env_conn_events *of_clients = next_events;
+    server.listener.is_reserved = true;
+    next_events = &peer_events;
+    struct pair *p = open_lent();
+    server.listener.is_reserved = false;
+    next_events = of_clients;
     return p;
 }
 
@@ -451,6 +476,146 @@ TEST(a_cipher_seals_until_its_owner_hears_of_the_return)
     end();
 }
 
+/* ---- peers ----------------------------------------------------------------------------------- */
+
+static struct pair *dial(const char *address)
+{
+    struct pair *p = &pairs[pair_count++];
+    *p = (struct pair){.client_fd = -1, .read = buf_empty(KIB), .received = buf_empty(KIB)};
+    p->conn = env_connect(server.w.env, address, &peer_events, p);
+    return p;
+}
+
+TEST(a_thread_reads_writes_and_seals_for_a_dialled_connection)
+{
+    begin(1);
+    struct pair *p = dial(server.address);
+    struct pair *echo = &pairs[pair_count++];
+    *echo = (struct pair){.client_fd = -1, .read = buf_empty(KIB), .echoes = true};
+    server.listener.allows_threads = false;
+    RUN_UNTIL(p->is_connected && server.conn != NULL);
+    server.conn->owner = echo;
+    set_cipher(p);
+    for (size_t size = 2; size <= 6; size += 2) {
+        CHECK(env_conn_write(p->conn, bytes_of_text("ab")));
+        RUN_UNTIL(p->read.size == size);
+    }
+    CHECK_BYTES(buf_bytes(&echo->read), bytes_of_text("ABABAB"));
+    CHECK_BYTES(buf_bytes(&p->read), bytes_of_text("ababab"));
+    CHECK_EQ(server.w.env->io_threads.writes, 3u);
+    CHECK_EQ(server.w.env->io_threads.reads, 2u);
+    end();
+}
+
+TEST(a_dial_says_why_it_has_failed_and_can_be_given_up)
+{
+    begin(1);
+    struct pair *failing = dial("no port");
+    struct pair *given_up = dial(server.address);
+    server.listener.allows_threads = false;
+    env_conn_close(given_up->conn);
+    RUN_UNTIL(server.conn != NULL);
+    env_conn_pause(server.conn);
+    RUN_UNTIL(failing->is_ended && given_up->is_closed);
+    CHECK(failing->conn->failure != NULL && !failing->is_connected && !given_up->is_connected);
+    end();
+}
+
+TEST(the_reset_of_a_peer_is_an_end_after_all_its_input)
+{
+    begin(1);
+    struct pair *p = open_peer();
+    struct linger at_once = {.l_onoff = 1};
+    say(p, "last");
+    await_report();
+    CHECK_EQ(setsockopt(p->client_fd, SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once), 0);
+    (void)close(p->client_fd);
+    p->client_fd = -1;
+    RUN_UNTIL(p->is_ended);
+    CHECK_BYTES(buf_bytes(&p->read), bytes_of_text("last"));
+    end();
+}
+
+static uv_sem_t entered;
+static uv_sem_t released;
+
+static size_t outline_slowly(struct bytes input, struct buf *outline)
+{
+    if (input.data[0] == STOP_BYTE) {
+        uv_sem_post(&entered);
+        uv_sem_wait(&released);
+    }
+    return outline_pairs(input, outline);
+}
+
+TEST(peers_do_not_wait_for_a_thread_that_is_busy_with_clients)
+{
+    begin(1);
+    CHECK(uv_sem_init(&entered, 0) == 0 && uv_sem_init(&released, 0) == 0);
+    server.listener.outline = outline_slowly;
+    struct pair *client = open_lent();
+    while (pair_count <= 2 * IO_PASS_PEER_WRITES + 1) {
+        open_peer()->echoes = true;
+    }
+    say(client, "!");
+    uv_sem_wait(&entered);
+    for (unsigned i = 1; i < pair_count; i++) {
+        say(&pairs[i], "ping");
+    }
+    while (count_reports() < pair_count - 1 && nap()) {
+    }
+    for (unsigned i = 1; i < pair_count; i++) {
+        RUN_UNTIL(receive(&pairs[i]) == 4);
+    }
+    uv_sem_post(&released);
+    end();
+}
+
+/* ---- calls under way ------------------------------------------------------------------------- */
+
+static atomic_int held_fd = -1;
+
+/* This replaces the C library's send. It holds one call for held_fd, which then takes one byte. */
+ssize_t send(int fd, const void *data, size_t size, int flags)
+{
+    if (fd == held_fd) {
+        held_fd = -1;
+        uv_sem_post(&entered);
+        uv_sem_wait(&released);
+        size = 1;
+    }
+    return sendto(fd, data, size, flags, NULL, 0);
+}
+
+/* The pause gives a loop that does not wait for the call the time to overtake it. */
+static void release_soon(void *unused)
+{
+    (void)unused;
+    (void)usleep(20000);
+    uv_sem_post(&released);
+}
+
+TEST(nothing_overtakes_what_a_thread_is_just_sending)
+{
+    begin(1);
+    CHECK(uv_sem_init(&entered, 0) == 0 && uv_sem_init(&released, 0) == 0);
+    for (size_t large = 0; large <= IO_OUTPUT_BYTES_MAX; large += IO_OUTPUT_BYTES_MAX) {
+        struct pair *p = open_peer();
+        uv_thread_t releaser;
+        held_fd = p->server_fd;
+        size_t size = write_pattern(p, 0, 10);
+        RUN_UNTIL(uv_sem_trywait(&entered) == 0);
+        size += write_pattern(p, size, 10);
+        CHECK_EQ(uv_thread_create(&releaser, release_soon, NULL), 0);
+        size += write_pattern(p, size, large + 1);
+        env_conn_close(p->conn);
+        receive_all(p);
+        CHECK(bytes_equal(buf_bytes(&p->received), bytes_of(pattern, size)));
+        CHECK_EQ(uv_thread_join(&releaser), 0);
+    }
+    end();
+}
+
 /* ---- everything at once ---------------------------------------------------------------------- */
 
 #define ECHOES 8u
@@ -494,7 +659,7 @@ TEST(echoes_stay_whole_while_sockets_change_hands)
     begin(3);
     server.listener.outline = outline_pairs;
     for (unsigned i = 0; i < ECHOES; i++) {
-        struct pair *p = open_lent();
+        struct pair *p = i < ECHOES / 2 ? open_lent() : open_peer();
         int room = 64 * KIB;
         CHECK_EQ(setsockopt(p->server_fd, SOL_SOCKET, SO_SNDBUF, &room, sizeof room), 0);
         if (i % 2 == 0) {
@@ -503,6 +668,7 @@ TEST(echoes_stay_whole_while_sockets_change_hands)
     }
     for (unsigned done = 0; done < ECHOES && nap(); uv_env_run(server.w.uv)) {
         server.w.env->io_threads.is_active = draw(8) > 0;
+        server.w.uv->io->load.serves_peers = draw(8) > 0;
         done = 0;
         for (unsigned i = 0; i < ECHOES; i++) {
             echo_step(&pairs[i], &sent[i], &echoed[i]);
@@ -520,7 +686,7 @@ TEST(echoes_stay_whole_while_sockets_change_hands)
 /* The period is ended by hand, so that the speed of the machine does not matter. */
 static bool is_active_after(unsigned calls, unsigned conns)
 {
-    struct env_timer *period = &server.w.uv->io->period_timer;
+    struct env_timer *period = &server.w.uv->io->load.period_timer;
     for (unsigned i = 0; i < calls; i++) {
         CHECK(env_conn_write(pairs[i % conns].conn, bytes_of_text("x")));
     }
@@ -536,7 +702,7 @@ TEST(threads_work_only_for_many_calls_of_many_clients)
     while (pair_count < IO_ACTIVE_CONNS) {
         (void)open_lent();
     }
-    server.w.uv->io->is_always_active = false;
+    server.w.uv->io->load.is_always_active = false;
     CHECK(!is_active_after(1, 1));
     CHECK(!is_active_after(IO_ACTIVE_CALLS - 1, IO_ACTIVE_CONNS));
     CHECK(!is_active_after(IO_ACTIVE_CALLS, IO_ACTIVE_CONNS - 1));
@@ -549,5 +715,33 @@ TEST(threads_work_only_for_many_calls_of_many_clients)
         RUN_UNTIL(pairs[0].read.size == size);
     }
     CHECK_EQ(server.w.env->io_threads.reads, 1u);
+    end();
+}
+
+static bool serves_peers_after(unsigned clients, unsigned peers, unsigned calls_each)
+{
+    CHECK(env_conn_write(pairs[0].conn, bytes_of_text("x")));
+    for (unsigned i = 0; i < peers * calls_each; i++) {
+        CHECK(env_conn_write(pairs[IO_ACTIVE_CONNS + i % peers].conn, bytes_of_text("x")));
+    }
+    (void)is_active_after(IO_ACTIVE_CALLS, clients);
+    uint64_t writes = server.w.env->io_threads.writes;
+    CHECK(env_conn_write(pairs[IO_ACTIVE_CONNS].conn, bytes_of_text("x")));
+    return server.w.env->io_threads.writes > writes;
+}
+
+TEST(peers_stay_on_the_loop_for_a_lone_client_and_on_three_nodes)
+{
+    const unsigned peers = IO_ACTIVE_CONNS;
+    begin(1);
+    while (pair_count < IO_ACTIVE_CONNS + peers) {
+        (void)(pair_count < IO_ACTIVE_CONNS ? open_lent() : open_peer());
+    }
+    server.w.uv->io->load.is_always_active = false;
+    CHECK(!serves_peers_after(1, 0, 0));
+    CHECK(!serves_peers_after(1, peers, IO_ACTIVE_CALLS));
+    CHECK(!serves_peers_after(IO_ACTIVE_CONNS, 2, IO_ACTIVE_CALLS));
+    CHECK(serves_peers_after(IO_ACTIVE_CONNS, 3, IO_BUSY_PEER_CALLS));
+    CHECK(!serves_peers_after(IO_ACTIVE_CONNS, peers, IO_BUSY_PEER_CALLS - 1));
     end();
 }
