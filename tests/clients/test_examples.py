@@ -73,6 +73,7 @@ def check_logs(r, feeder):
 
 def has_subscriber(node):
     with node.client() as client:
+        client.call("CLIENT", "SCOPE", "NODE")
         return b" psub=2 " in client.call("CLIENT", "LIST")
 
 

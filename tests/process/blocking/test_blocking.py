@@ -202,7 +202,9 @@ def test_a_wait_outlasts_timeouts_and_the_loss_of_the_majority() -> None:
         other.kill()
     reply = call(node, "BZPOPMIN", KEY, 0.01)
     check(isinstance(reply, ReplyError) and reply.startswith(PASSING[:2]), f"a timeout: {reply}")
-    check_eq(call(node, "CONFIG", "SET", "timeout", 1), "OK", "CONFIG SET")
+    with node.client() as admin:
+        admin.call("CLIENT", "SCOPE", "NODE")
+        check_eq(admin.call("CONFIG", "SET", "timeout", 1), "OK", "CONFIG SET")
     with socket.create_connection(("127.0.0.1", node.port), WAIT_SECONDS) as idle:
         check_eq(idle.recv(1), b"", "a younger connection is closed as idle")
     check_eq(answered([patient], 0), [], "the waiter")

@@ -239,6 +239,7 @@ def test_a_skewed_clock_and_a_port_without_room() -> None:
     cluster.start()
     check_says(await_finding(first, "clock-skew", "warning", [2])["what"], "ahead")
     with second.client() as client:
+        client.call("CLIENT", "SCOPE", "NODE")
         check_eq(client.call("CONFIG", "SET", "maxclients", 1), "OK", "CONFIG SET")
         await_finding(first, "port-unreachable", "note", [2])
 

@@ -5,6 +5,7 @@
 
 #include "command/admin/client_id.h"
 #include "harness.h"
+#include "node/node_internal.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
 #include "sim/measure/testbed.h"
@@ -30,13 +31,18 @@ static struct testbed *bed;
 static struct caller users[USERS_MAX];
 static unsigned user_count;
 
-static void begin(uint64_t seed, uint64_t round_trip_ms)
+static void create(uint64_t seed)
 {
     bed = testbed_create(&(struct testbed_options){.seed = seed,
                                                    .founders = NODES,
                                                    .groups = 1,
                                                    .latency_us_max = 200,
                                                    .log_segment_bytes = 256 * KIB});
+}
+
+static void begin(uint64_t seed, uint64_t round_trip_ms)
+{
+    create(seed);
     testbed_grow(bed, NODES);
     sim_network_set_links(&bed->network, round_trip_ms * MS_US, 0);
     testbed_run_for(bed, 4 * SECOND_US);
@@ -258,14 +264,61 @@ TEST(a_link_that_is_too_slow_ends_the_monitor)
     resp_write_bulk_text(&echo, "ECHO");
     resp_write_bulk(&echo, bytes_of(memset(text, 'x', sizeof text), sizeof text));
     EXPECT(monitor, OK, "MONITOR");
-    sim_env_pause(&bed->machines[0], 3 * SECOND_US);
-    for (size_t sent = 0; sent < 36 * MIB; sent += sizeof text) {
+    sim_network_set_link(&bed->network, 0, 1, 0, 4 * MIB);
+    for (size_t sent = 0; sent < 40 * MIB; sent += sizeof text) {
         sim_conn_send(busy->conn, buf_bytes(&echo));
         (void)next(busy);
     }
     while (next(monitor)[0] != '\0') {
     }
     buf_deinit(&echo);
+    end();
+}
+
+static bool has_no_room_for_news(void *owner, uint32_t node, enum peer_class class, bool is_late)
+{
+    (void)owner;
+    (void)node;
+    (void)is_late;
+    return class != PEER_NEWS;
+}
+
+TEST(an_invalidation_without_room_ends_its_target)
+{
+    begin(6, 0);
+    struct caller *target = connect_to(0);
+    struct caller *reader = connect_to(1);
+    struct channels *channels = &bed->machines[1].node->channels;
+    struct channels before = *channels;
+    EXPECT(target, "proto", "HELLO 3");
+    EXPECT(reader, "proto", "HELLO 3");
+    EXPECT(reader, OK, "CLIENT TRACKING ON BCAST REDIRECT %" PRIu64, target->id);
+    channels->has_room = has_no_room_for_news;
+    EXPECT(target, OK, "SET cached 1");
+    CHECK(hears(reader, "tracking-redir-broken"));
+    channels->has_room = before.has_room;
+    CHECK(hears(target, "invalidate\r\n_\r\n") && next(target)[0] == '\0');
+    end();
+}
+
+TEST(beside_an_older_build_commands_mean_one_node)
+{
+    create(7);
+    testbed_add_machine(bed);
+    bed->machines[0].options.older_level = LEVEL_HOSTS - 1;
+    bed->machines[0].options.older_build_per_mille = 1000;
+    bed->machines[0].has_run_newest = false;
+    restart(0);
+    testbed_add_machine(bed);
+    testbed_add_machine(bed);
+    testbed_run_for(bed, SETTLE_US);
+    struct caller *admin = connect_to(1);
+    EXPECT(admin, "node", "CLIENT SCOPE");
+    EXPECT(admin, OK, "CONFIG SET timeout 1000");
+    EXPECT(admin, OK, "CLIENT SCOPE CLUSTER");
+    EXPECT(admin, "node 1 has not confirmed", "CONFIG SET timeout 2000");
+    EXPECT(connect_to(0), "\n0\r", "CONFIG GET timeout");
+    EXPECT(connect_to(2), "2000", "CONFIG GET timeout");
     end();
 }
 
