@@ -19,6 +19,7 @@ consensus_lib = static_library(
         'replica_early.c',
         'replica_entries.c',
         'replica_follow.c',
+        'replica_force.c',
         'replica_install.c',
         'replica_lag.c',
         'replica_log.c',

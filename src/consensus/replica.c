@@ -102,6 +102,7 @@ void replica_destroy(struct replica *r)
 void replica_stop(struct replica *r)
 {
     r->is_stopped = true;
+    r->goes_on = false;
     read_rounds_reset(&r->round);
     read_index_reset(&r->questions);
     env_timer_stop(r->env, &r->timer);
@@ -133,8 +134,7 @@ static void bootstrap(struct replica *r, const struct engine_config *initial_mem
     buf_deinit(&payload);
 }
 
-/* Starts the engine with the entries in memory, and the written-back state as its snapshot. */
-static enum status start_engine(struct replica *r, struct error *error)
+enum status replica_start_engine(struct replica *r, struct error *error)
 {
     struct engine_options options = {
         .id = r->options.id,
@@ -191,7 +191,7 @@ enum status replica_start(struct replica *r,
     if (is_empty && initial_members != NULL) {
         bootstrap(r, initial_members);
     }
-    s = start_engine(r, error);
+    s = replica_start_engine(r, error);
     if (s == STATUS_OK) {
         replica_settle(r, s);
     }
@@ -206,7 +206,7 @@ void replica_begin(struct replica *r, uint32_t generation)
     replica_state_begin(r, &(struct replica_base){0});
     r->state_batch = replica_log_summary(r, LOG_KIND_BEGIN, r->term, r->vote);
     r->state_since_ms = replica_now_ms(r);
-    enum status s = start_engine(r, &error);
+    enum status s = replica_start_engine(r, &error);
     ensure(s == STATUS_OK);
     replica_settle(r, s);
 }
@@ -236,7 +236,7 @@ void replica_adopt(struct replica *r,
         replica_keep_front(r, base->index, &birth);
         r->index_adopted = base->index;
         engine_destroy(r->engine);
-        s = start_engine(r, &error);
+        s = replica_start_engine(r, &error);
     }
     if (s != STATUS_OK) {
         env_halt(r->env, "group %u: %s", (unsigned)r->options.group, error.text);
@@ -287,6 +287,12 @@ void replica_durable(struct replica *r, uint64_t batch)
         note_state_sync(r);
     }
     replica_send_deferred(r);
+    if (r->forced_batch != 0) {
+        if (r->forced_batch <= batch) {
+            replica_force_end(r);
+        }
+        return; /* The old engine does not know the forced entries. */
+    }
     if (r->is_installing) {
         if (r->install_batch <= batch) {
             end_install(r);

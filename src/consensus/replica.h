@@ -250,6 +250,19 @@ struct replica_lag {
 unsigned replica_lagging_voters(const struct replica *r,
                                 struct replica_lag out[ENGINE_MEMBERS_MAX]);
 
+/* ---- after the loss of a majority ------------------------------------------------------------ */
+
+/* Returns true if the replica runs, does not lead, and has its whole log on the disk. */
+bool replica_is_at_rest(const struct replica *r);
+uint64_t replica_last_term(const struct replica *r);
+/* Returns the newest command in memory, committed or not, or no bytes. */
+struct bytes replica_last_command(const struct replica *r);
+/*
+ * Makes this replica the group's only voter, which commits its whole log and this entry. Returns
+ * false and does nothing unless it is at rest, has space, and the term is new.
+ */
+MUST_CHECK bool replica_force(struct replica *r, uint64_t term, struct bytes entry);
+
 /* ---- leadership ------------------------------------------------------------------------------ */
 
 /*

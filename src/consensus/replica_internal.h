@@ -267,6 +267,8 @@ struct replica {
     uint64_t timer_due_ms; /* 0: not running */
     /* While a leader has this deadline, it has sent nothing since its tick. */
     uint64_t idle_due_ms;
+    uint64_t forced_batch; /* Unless it is 0, the replica is stopped until this one is durable. */
+    bool goes_on;          /* Nothing but replica_force has stopped it. */
     bool is_stopped;
     bool is_retired;
     bool is_settling;
@@ -435,6 +437,13 @@ void replica_send_append(struct replica *r, const struct engine_message *offer);
 bool replica_links_have_room(struct replica *r, uint64_t bytes);
 /* Returns the position in r->followers, or follower_count. */
 unsigned replica_find_follower(const struct replica *r, uint64_t id);
+
+/* ---- replica.c, replica_force.c -------------------------------------------------------------- */
+
+/* Starts the engine with the entries in memory, and the written-back state as its snapshot. */
+MUST_CHECK enum status replica_start_engine(struct replica *r, struct error *error);
+/* Call this once the entries of replica_force are durable. */
+void replica_force_end(struct replica *r);
 
 /* ---- replica_lag.c --------------------------------------------------------------------------- */
 
