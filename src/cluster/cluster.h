@@ -307,7 +307,9 @@ struct cluster {
     bool has_heard_of_full;   /* Until some node reports a full disk, no write looks at them all. */
     bool is_members_warned;
     bool is_bootstrap_warned;
-    bool has_lost_majority; /* The log says so of some group. */
+    bool is_lost[LIMIT_NODES]; /* as in the identity, which follows; see fence.c */
+    bool may_have_lost;        /* A recovery has begun at some time. */
+    bool has_lost_majority;    /* The log says so of some group. */
 };
 
 static inline uint64_t cluster_stamp(const struct cluster *c)
@@ -319,6 +321,12 @@ static inline bool cluster_reaches(const struct cluster *c, uint32_t number)
 {
     return number == c->identity.number || peers_is_connected(c->peers, number);
 }
+
+/* fence.c */
+/* Shuts these members out at once, and has that stored. */
+void cluster_fence(struct cluster *c, const bool is_lost[LIMIT_NODES]);
+/* Returns true if no restart lets any of them in again, and this node can go on without them. */
+bool cluster_is_fenced(const struct cluster *c, const bool is_lost[LIMIT_NODES]);
 
 /* cluster.c: life cycle and timers. */
 /* Makes no env call. The owner has zeroed c, and set what it lends from the beginning. */

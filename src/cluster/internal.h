@@ -69,6 +69,12 @@ MUST_CHECK enum status cluster_receive_probed(struct cluster *c,
                                               uint32_t from,
                                               struct bytes failure);
 
+/* fence.c */
+/* Call this with each new map, and the one before it. */
+void cluster_fence_update(struct cluster *c, const struct map *old);
+/* Returns true if a recovery has given up on this node, whatever map it has. */
+bool cluster_is_shut_out(const struct cluster *c, const struct peer_hello *hello);
+
 /* neighbours.c */
 /* Call this with each new map. */
 void cluster_neighbours_update(struct cluster *c);

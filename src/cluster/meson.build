@@ -23,6 +23,7 @@ cluster_lib = static_library(
         'members/admission.c',
         'members/auto_join.c',
         'members/catch_up.c',
+        'members/fence.c',
         'members/hand_over.c',
         'members/join.c',
         'members/leadership.c',

@@ -6,7 +6,8 @@ static enum clock_peer peer_of(void *owner, uint32_t number)
 {
     const struct cluster *c = owner;
     /* A node that plays an older build has only its own clock. */
-    if (!map_has_voting_node(c->map, number) || c->options.level_newest < LEVEL_CLOCKS) {
+    if (!map_has_voting_node(c->map, number) || c->is_lost[number - 1] ||
+        c->options.level_newest < LEVEL_CLOCKS) {
         return CLOCK_PEER_NONE;
     }
     if (!peers_is_connected(c->peers, number)) {

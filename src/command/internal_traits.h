@@ -26,6 +26,7 @@ enum internal_argument {
     ARGUMENT_CHORE,
     ARGUMENT_BAND,
     ARGUMENT_SPLIT,
+    ARGUMENT_RECOVERY,
     ARGUMENT_VICTIMS,
 };
 

@@ -110,6 +110,11 @@ static const struct outcome copies_outcomes[] = {
     {NULL, NULL},
 };
 
+static const struct outcome recover_outcomes[] = {
+    {"1", "--accept-loss is missing, no group needs it, or the recovery could not be ended."},
+    {NULL, NULL},
+};
+
 static const struct outcome lock_outcomes[] = {
     {"any", "The command has ended by itself with that status. After signal n it is 128 + n."},
     {"1", "The lock was not granted within --wait."},
@@ -237,6 +242,16 @@ static const struct verb verbs[] = {
             "the setting.\n",
         .options = options_copies_table,
         .outcomes = copies_outcomes,
+    },
+    {
+        .name = "recover",
+        .usage = " NODE... [options]",
+        .summary = "repairs the groups that have lost their majority",
+        .about = "says what may be lost with these nodes. With --accept-loss it removes them, and\n"
+                 "repairs each group without a majority from its best survivor, while the others\n"
+                 "serve. All other nodes must run. It can be repeated after an interruption.\n",
+        .options = options_recover_table,
+        .outcomes = recover_outcomes,
     },
     {
         .name = "prefer",

@@ -69,6 +69,17 @@ enum status options_parse_restore(struct command_line *line, struct options_rest
     return s == STATUS_OK ? options_settle_access(&o->access, &line->error) : s;
 }
 
+enum status options_parse_recover(struct command_line *line, struct options_recover *o)
+{
+    *o = (struct options_recover){0};
+    struct parser p = {.table = options_recover_table, .to = o, .out_paths = &o->nodes};
+    enum status s = parser_run(&p, line);
+    if (s == STATUS_OK && o->nodes.count == 0) {
+        s = options_refuse(&line->error, "name the lost nodes: `dougong recover NODE...`");
+    }
+    return s == STATUS_OK ? options_settle_access(&o->access, &line->error) : s;
+}
+
 enum status options_parse_rescue(struct command_line *line, struct options_rescue *o)
 {
     *o = (struct options_rescue){0};

@@ -38,6 +38,15 @@ struct options_restore {
     bool opens;
 };
 
+/* `dougong recover NODE...` */
+struct options_recover {
+    struct options_access access;
+    struct options_paths nodes; /* their numbers or addresses */
+    uint64_t token_floor;
+    uint32_t lock_delay_ms;
+    bool accepts_loss;
+};
+
 /* `dougong rescue --data DIR FILE --accept-loss` */
 struct options_rescue {
     struct options_paths data;
@@ -71,6 +80,7 @@ struct options_export {
 
 MUST_CHECK enum status options_parse_backup(struct command_line *line, struct options_backup *o);
 MUST_CHECK enum status options_parse_restore(struct command_line *line, struct options_restore *o);
+MUST_CHECK enum status options_parse_recover(struct command_line *line, struct options_recover *o);
 MUST_CHECK enum status options_parse_rescue(struct command_line *line, struct options_rescue *o);
 MUST_CHECK enum status options_parse_import(struct command_line *line, struct options_import *o);
 MUST_CHECK enum status options_parse_export(struct command_line *line, struct options_export *o);

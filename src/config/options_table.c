@@ -581,6 +581,21 @@ const struct option options_restore_table[] = {
     {.name = NULL},
 };
 
+const struct option options_recover_table[] = {
+    CONNECT_OPTIONS(options_recover),
+    {"--accept-loss", NULL, OPTION_FLAG, offsetof(struct options_recover, accepts_loss),
+     .help = "give up the nodes for good, with the writes that only they had. Without it, the\n"
+             "tool only says what may be lost."},
+    {"--lock-delay", "TIME", OPTION_DURATION, offsetof(struct options_recover, lock_delay_ms),
+     .max = LIMIT_LEASE_MS, .fallback = "30s", .blocks = true,
+     .help = "for how long the repaired groups grant no named lock and begin no\n"
+             "ZooKeeper session, so that leases which only the lost nodes knew can lapse"},
+    {"--token-floor", "N", OPTION_COUNTER, offsetof(struct options_recover, token_floor),
+     .help = "all new tokens of the repaired groups are above this number. It is needed only if\n"
+             "the clocks of the lost nodes were ahead of the survivors'."},
+    {.name = NULL},
+};
+
 const struct option options_rescue_table[] = {
     {"--data", "DIR", OPTION_PATHS, offsetof(struct options_rescue, data),
      .help = "the directory of a stopped node, or a copy of it. Repeat it for each survivor.\n"

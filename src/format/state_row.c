@@ -200,6 +200,9 @@ void state_row_encode(struct buf *out, const struct state_row *row)
     if (row->level >= LEVEL_BACKUP) {
         loading_state_append(out, &row->load);
     }
+    if (row->level >= LEVEL_HOSTS && row->load.order.number == 0) {
+        buf_append_u64(out, row->load.locks_from_ms); /* A recovery sets it without a load. */
+    }
     if (row->level >= LEVEL_EVICTION) {
         evict_settings_append(out, &row->maxmemory);
     }
@@ -242,6 +245,9 @@ static void decode_fields_of_levels(struct decoder *d, struct state_row *row)
     }
     if (row->level >= LEVEL_BACKUP) {
         loading_state_decode(d, &row->load);
+    }
+    if (row->level >= LEVEL_HOSTS && row->load.order.number == 0) {
+        row->load.locks_from_ms = decode_u64(d);
     }
     if (row->level >= LEVEL_EVICTION) {
         evict_settings_decode(d, &row->maxmemory);

@@ -306,6 +306,7 @@ static const struct {
     {"restore", restore_run},
     {"ring", ring_run},
     {"split", split_run},
+    {"recover", recover_run},
     {"prefer", prefer_run},
     {"copies", copies_run},
     {"backup", backup_run},

@@ -14,6 +14,7 @@ node_lib = static_library(
         'node_peers.c',
         'node_pubsub.c',
         'node_recency.c',
+        'node_recovery.c',
         'node_rescue.c',
         'node_splits.c',
         'node_start.c',

@@ -417,6 +417,7 @@ static void create_txn(struct node *node)
         .level = &node->cluster.level,
         .scripts = &node->scripts,
         .script_time_ms = &node->settings.script_time_ms,
+        .may_have_lost = &node->cluster.may_have_lost,
         .piece_keys = node->options.piece_keys,
         .census = node->census,
     };
@@ -453,6 +454,8 @@ static void create_catalog(struct node *node)
         .event_flags = &node->settings.event_flags,
         .has_limit = node_has_limit,
         .map_stored = cluster_map_stored,
+        .recover = node_recover,
+        .map = &node->cluster.map,
         .order_split = cluster_order_split,
         .hot_keys = cluster_load_report_hot_keys,
         .health = node_report_health,

@@ -134,6 +134,7 @@ void node_create_group(struct node *node, uint16_t number, uint32_t placed)
         .recency = node->recency,
         .turn = &node->shard_turn,
         .level_newest = node->cluster.options.level_newest,
+        .may_have_lost = &node->cluster.may_have_lost,
         .level_confirmed = &node->cluster.level,
         .step_work = node->options.step_work,
         .is_expiring = &node->settings.is_expiring,
@@ -207,6 +208,7 @@ void node_create_groups(struct node *node)
     node->groups = mem_alloc_zero(count * sizeof node->groups[0]);
     node->cluster.snapshots = node->snapshots;
     node->cluster.groups = node->groups;
+    node->recovered = node->cluster.map->recovered;
     node->disk.snapshots = node->snapshots;
     node->disk.groups = node->groups;
     node->disk.group_count = count;
@@ -286,12 +288,17 @@ static void free_retired(struct node *node, uint32_t number)
     }
 }
 
-/* A child's log has no entry 1, so its replicas have no row before they are given a state. */
-static uint32_t first_generation(const struct node *node, uint32_t number)
+/*
+ * A child's log has no entry 1, so its replicas have no row before they are given a state. Only a
+ * recovery may have begun that log anew.
+ */
+static uint32_t first_generation(const struct node *node, uint32_t number, uint32_t placed)
 {
     uint32_t floor = loans_generation_floor(&node->loans, number);
     uint32_t end = node->disk.generation_ends[number];
-    if (number > node->cluster.identity.groups) {
+    const struct map *map = node->cluster.identity.map;
+    if (number > node->cluster.identity.groups &&
+        (map->recovered == 0 || placed == map->groups[number].epoch)) {
         return 0;
     }
     return MAX(end, floor);
@@ -306,7 +313,7 @@ static void begin(struct node *node, uint32_t number, uint32_t placed)
         }
         return;
     }
-    uint32_t generation = first_generation(node, number);
+    uint32_t generation = first_generation(node, number, placed);
     node_create_group(node, (uint16_t)number, placed);
     shard_begin(node->groups[number].shard, generation);
     replica_begin(node->groups[number].replica, generation);
@@ -369,6 +376,7 @@ void node_update_replicas(void *owner)
         }
         free_retired(node, g);
     }
+    node_note_recovery(node);
     if (durable != NULL && !node_is_out_of_space(node)) {
         begin_missing(node, durable);
     }

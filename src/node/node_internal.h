@@ -104,6 +104,7 @@ struct node {
     struct store store;
     struct loans loans;
     struct birth_wait birth_wait;
+    uint32_t recovered;          /* that of the map, once the feeds have begun anew */
     struct snapshots *snapshots; /* NULL: the store is volatile */
     struct cuts *cuts;
     struct last_backup last_backup;
@@ -197,6 +198,13 @@ static inline uint32_t node_groups_max(const struct node *node)
 
 /* node_splits.c: cluster_options.note_split */
 void node_note_split(void *owner, uint32_t parent, uint32_t child);
+
+/* node_recovery.c */
+void node_recover(void *owner,
+                  const struct recovery_order *order,
+                  struct recovery_report *report,
+                  struct buf *out);
+void node_note_recovery(struct node *node);
 
 /* node_births.c: the first states of groups that splits have made. */
 /* Finds the states in shared homes that no replica has. Call it after replay. */

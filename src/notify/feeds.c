@@ -498,6 +498,18 @@ void notify_group_changed(struct notify *n, uint32_t group)
     feeds_update(n);
 }
 
+void notify_restart_feeds(struct notify *n)
+{
+    if (n == NULL) {
+        return;
+    }
+    for (struct feed *f = n->feeds; f < feeds_end(n); f++) {
+        end_merging(n, f);
+    }
+    n->is_ready = false;
+    changes_lose(&n->queue);
+}
+
 /* ---- splits ---------------------------------------------------------------------------------- */
 
 /* Returns the feed's source on that node, which it adds if there is room, or NULL. */

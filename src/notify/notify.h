@@ -88,6 +88,8 @@ void notify_read(struct notify *n, struct notify_reader *reader);
 void notify_group_split(struct notify *n, uint32_t child);
 /* Says that is_here may have changed for the group. */
 void notify_group_changed(struct notify *n, uint32_t group);
+/* Ends all feeds with a gap, because logs may have been cut short. Accepts NULL. */
+void notify_restart_feeds(struct notify *n);
 /* Passes on the changes of this turn. Call before the peers and the clients are flushed. */
 void notify_flush(struct notify *n);
 

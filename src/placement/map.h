@@ -31,6 +31,8 @@
 /* The nodes that hold one number in turn have start numbers from separate ranges of this size. */
 #define MAP_TENANCY_STARTS (1u << 24)
 #define MAP_TENANCY_MAX 254u
+/* The map of a recovery skips a multiple of this, as lost nodes may have used more (RECOVER-3). */
+#define MAP_RECOVERY_EPOCHS (1u << 18)
 
 /* A node's state only moves down this list, except from DRAINING back to MEMBER. */
 enum map_state {
@@ -142,6 +144,7 @@ struct map {
     struct map_group *groups;
     enum map_cause series;  /* Unless it is NONE, splits follow each other, and moves wait. */
     bool has_chosen_groups; /* The cluster was founded with --groups. */
+    uint32_t recovered;     /* the epoch of the last recovery's map, or 0 */
     char leader_zone[MAP_WORD_BYTES]; /* preferred for leaders, from LEVEL_LINKS on; or empty */
     uint32_t copies; /* what an operator has chosen, from LEVEL_HOSTS on; or 0 (see map_copies) */
 };

@@ -157,6 +157,9 @@ void map_print(const struct map *map, struct buf *out)
     if (map->has_chosen_groups || map->series != MAP_CAUSE_NONE) {
         buf_printf(out, "growth %d %s\n", map->has_chosen_groups, causes[map->series]);
     }
+    if (map->recovered != 0) {
+        buf_printf(out, "recovered %" PRIu32 "\n", map->recovered);
+    }
     if (map->leader_zone[0] != '\0') {
         buf_printf(out, "prefer %s\n", map->leader_zone);
     }
@@ -286,6 +289,9 @@ struct map *map_parse(struct bytes text)
         take_node(&rest, map_node(map, n));
     }
     take_growth(&rest, map);
+    if (words_take_if(&rest, "recovered")) {
+        map->recovered = words_take_number(&rest, 1, epoch);
+    }
     if (words_take_if(&rest, "prefer")) {
         set_word(map->leader_zone, words_take(&rest));
     }

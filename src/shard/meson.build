@@ -57,6 +57,7 @@ shard_lib = static_library(
         'upkeep/chores.c',
         'upkeep/expiry.c',
         'upkeep/level.c',
+        'upkeep/recovery.c',
         'upkeep/rewind.c',
         'upkeep/split.c',
         'writes/grow.c',

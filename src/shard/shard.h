@@ -199,6 +199,7 @@ struct shard_options {
      * act like an older build. Data of a higher level stops the node with a hint to upgrade.
      */
     unsigned level_newest;
+    const bool *may_have_lost; /* Some group may have lost entries (RECOVER-5); may be NULL. */
     const uint32_t *level_confirmed; /* by all nodes; may be NULL */
     uint32_t step_work;              /* A command pauses after this much work. 0 means WORK_STEP. */
 };

@@ -26,7 +26,8 @@ struct shard {
     struct shard_options options;
     uint64_t led_since_us; /* when leadership was won */
     bool is_stopped;
-    bool is_rescued; /* It applies entries that may never have been committed. */
+    bool has_logged_torn; /* It has warned of a contradiction that a recovery explains. */
+    bool is_rescued;      /* It applies entries that may never have been committed. */
 
     /* The whole room may read these parts. Commands change `state` and `apply` as they run. */
     struct group_state state;

@@ -9,6 +9,7 @@
 #include "format/script_message.h"
 #include "keyspace/effects.h"
 #include "shard/txn/internal.h"
+#include "shard/upkeep/recovery.h"
 
 /* ---- decoding -------------------------------------------------------------------------------- */
 
@@ -268,6 +269,8 @@ enum status shard_validate(struct shard *s, const struct command *command, struc
         return shard_band_validate(s, argument);
     case ARGUMENT_VICTIMS:
         return shard_evict_validate(s, argument);
+    case ARGUMENT_RECOVERY:
+        return shard_recovery_validate(argument);
     case ARGUMENT_SPLIT:
         return shard_split_validate(s, argument);
     case ARGUMENT_NONE:
@@ -386,6 +389,7 @@ const struct shard_handler shard_handlers[COMMAND_ID_COUNT] = {
     [COMMAND_ID_TXNEND] = {shard_order_apply, NULL},
     [COMMAND_ID_LEVEL] = {shard_level_apply, NULL},
     [COMMAND_ID_CHORE] = {shard_chore_apply, NULL},
+    [COMMAND_ID_RECOVERED] = {shard_recovery_apply, NULL},
     [COMMAND_ID_SPLIT] = {shard_split_apply, NULL},
     [COMMAND_ID_EVICT] = {shard_evict_apply, shard_evict_each_key},
     [COMMAND_ID_CUT] = {shard_cut_apply, NULL},

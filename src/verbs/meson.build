@@ -28,6 +28,7 @@ verbs_lib = static_library(
         'progress.c',
         'query.c',
         'rebuild.c',
+        'recover.c',
         'restore.c',
         'ring.c',
         'ring_svg.c',

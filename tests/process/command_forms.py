@@ -71,6 +71,7 @@ FORMS = {
     "dougong|remove": "99",
     "dougong|copies": "4",
     "dougong|prefer": "NONE",
+    "dougong|recover": "CHECK 200 0 0",
     "dougong|split": "99",
     "eval": "return 2 K K",
     "eval_ro": "return 2 K K",

@@ -111,6 +111,11 @@ static void print(const struct identity *identity, unsigned format, struct buf *
     if (identity->level >= LEVEL_LINEAGE) {
         print_lineage(identity, out);
     }
+    for (uint32_t n = 1; n <= LIMIT_NODES; n++) {
+        if (identity->is_lost[n - 1]) {
+            buf_printf(out, "lost %" PRIu32 "\n", n);
+        }
+    }
     if (identity->map != NULL) {
         map_print(identity->map, out);
     }
@@ -202,6 +207,9 @@ static bool take_identity(struct bytes rest, unsigned format, struct identity *o
     out->has_log = words_take_number(after("log", &rest), 0, 1) == 1;
     if (out->level >= LEVEL_LINEAGE) {
         take_lineage(&rest, out);
+    }
+    while (out->level >= LEVEL_HOSTS && words_take_if(&rest, "lost")) {
+        out->is_lost[words_take_number(&rest, 1, LIMIT_NODES) - 1] = true;
     }
     const char *map = (const char *)rest.data;
     const char *end = strstr(map, "\nchecksum ");

@@ -58,6 +58,8 @@ struct identity {
     struct lineage lineage; /* Invariant: it has no start above start_number. */
     enum identity_ban ban;
     uint32_t replica_epoch_seen; /* by the node that caused the ban; a rebuild goes beyond it */
+    /* A recovery has shut these members out. They are at [number - 1], from LEVEL_HOSTS on. */
+    bool is_lost[LIMIT_NODES];
     /* This is owned, or NULL before the first map. It says which replicas this node has. */
     struct map *map;
 };

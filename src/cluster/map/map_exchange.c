@@ -51,6 +51,8 @@ void cluster_map_load(struct cluster *c)
 {
     map_destroy(c->map);
     c->map = c->identity.map != NULL ? map_copy(c->identity.map) : founding_map(&c->identity);
+    memcpy(c->is_lost, c->identity.is_lost, sizeof c->is_lost);
+    cluster_fence_update(c, c->map);
     update_peers(c);
 }
 
@@ -112,7 +114,7 @@ static bool concerns_self(const struct cluster *c, const struct map *old)
 {
     uint32_t self = c->identity.number;
     bool does = cluster_is_small(c) || old->node_count != c->map->node_count ||
-                old->group_count != c->map->group_count;
+                old->group_count != c->map->group_count || old->recovered != c->map->recovered;
     for (uint32_t n = 1; !does && n <= old->node_count; n++) {
         const struct map_node *before = map_node(old, n);
         const struct map_node *now = map_node(c->map, n);
@@ -141,6 +143,7 @@ void cluster_map_adopt(struct cluster *c, struct map *map)
     }
     ensure_slow(map_is_valid(map));
     c->map = map;
+    cluster_fence_update(c, old);
     for (uint32_t n = 1; n <= map->node_count; n++) {
         note_node(c, old, n);
     }

@@ -103,6 +103,9 @@ static void lead_parent(struct cluster *c, const struct map_group *plan)
     if (parent->replica == NULL || !replica_is_settled(parent->replica)) {
         return;
     }
+    if (shard_range_version(parent->shard) < c->slots->versions[plan->parent]) {
+        return; /* It must repeat the earlier splits first, which this one would void. */
+    }
     struct split_order order = {.epoch = plan->epoch, .child = (uint16_t)c->map->group_count};
     if (c->split_steps.age_ms > env_patience_ms(c->env, c->options.down_ms, PLAN_TRIPS)) {
         shard_split(parent->shard, &order);
@@ -179,11 +182,34 @@ void cluster_split_flush(struct cluster *c)
     }
 }
 
+/* A recovered parent may lack splits that the map has. It repeats the oldest first (RECOVER-6). */
+static void repeat_lost_splits(struct cluster *c)
+{
+    bool is_repeating[LIMIT_GROUPS + 1] = {0};
+    for (uint32_t g = c->identity.groups + 1; g < c->map->group_count; g++) {
+        const struct map_group *row = &c->map->groups[g];
+        const struct router_group *parent = &c->groups[row->parent];
+        struct engine_config config;
+        if (row->epoch < c->map->recovered && parent->replica != NULL &&
+            !is_repeating[row->parent] && replica_settled_config(parent->replica, &config) &&
+            shard_range(parent->shard).end > row->border) {
+            reached("recovery: a split is repeated");
+            is_repeating[row->parent] = true;
+            struct split_order order = {.epoch = row->epoch,
+                                        .child = (uint16_t)g,
+                                        .border = (uint16_t)row->border,
+                                        .config_index = config.index};
+            shard_split(parent->shard, &order);
+        }
+    }
+}
+
 /* Messages may get lost, so the next flush repeats them. */
 void cluster_split_tick(struct cluster *c)
 {
     c->split_steps.age_ms += map_planned(c->map) != NULL ? NODE_MEMBERS_MS : 0;
     c->split_steps.has_told_birth = false;
+    repeat_lost_splits(c);
     c->presences[c->identity.number - 1].epoch_ready = 0;
 }
 

@@ -28,6 +28,9 @@ static const char *objection(struct cluster *c, const struct peer_hello *hello)
     if (memcmp(hello->cluster_id, map->cluster, MAP_ID_BYTES) != 0) {
         return refusal_text(REFUSAL_OTHER_CLUSTER);
     }
+    if (cluster_is_shut_out(c, hello)) {
+        return refuse_removed(c, hello);
+    }
     bool is_member =
         map_has_node(map, hello->number) && map_find_id(map, hello->node_id) == hello->number;
     return is_member || hello->map_epoch > map->epoch ? NULL : refuse_removed(c, hello);
@@ -77,6 +80,9 @@ void cluster_refused(void *owner, uint32_t number, const char *reason)
 {
     struct cluster *c = owner;
     enum refusal refusal = refusal_of(reason);
+    if (number >= 1 && number <= LIMIT_NODES && c->is_lost[number - 1]) {
+        return; /* A node that was given up has no say any more. */
+    }
     if (c->state == NODE_STATE_JOINING) {
         cluster_join_refused(
             c,

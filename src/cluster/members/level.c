@@ -21,7 +21,7 @@ void cluster_all_facts(const struct cluster *c, struct node_fact out_facts[LIMIT
 {
     memcpy(out_facts, c->facts, c->map->node_count * sizeof c->facts[0]);
     for (uint32_t n = 1; n <= c->map->node_count; n++) {
-        if (!map_has_node(c->map, n)) {
+        if (!map_has_node(c->map, n) || c->is_lost[n - 1]) {
             out_facts[n - 1].level = NODE_MESSAGE_LEVEL_MAX; /* It holds no level back. */
         }
     }
@@ -71,6 +71,7 @@ static void write_done(struct env_work *work)
     identity_deinit(&c->identity);
     c->identity.map = w->identity.map;
     w->identity.map = NULL;
+    memcpy(c->identity.is_lost, w->identity.is_lost, sizeof c->is_lost);
     cluster_set_damage_hint(c);
     if (w->identity.level > c->identity.level) {
         note_level(c, w->identity.level);
@@ -98,6 +99,9 @@ void cluster_write_identity(struct cluster *c,
         .is_under_way = true,
     };
     w->identity.map = c->map->epoch > 0 ? map_copy(c->map) : NULL;
+    if (next->level >= LEVEL_HOSTS) {
+        memcpy(w->identity.is_lost, c->is_lost, sizeof c->is_lost);
+    }
     c->map_due_us = UINT64_MAX;
     env_work_submit(c->env, &w->work);
 }
@@ -109,7 +113,9 @@ static void update_identity(struct cluster *c, uint32_t level)
     bool has_level = level > c->identity.level && !disk_is_full(c->disk);
     bool has_map = c->map->epoch > (durable != NULL ? durable->epoch : 0) &&
                    env_now_us(c->env) >= c->map_due_us;
-    if (c->identity_write.is_under_way || !(has_level || has_map)) {
+    bool has_fence = c->identity.level >= LEVEL_HOSTS &&
+                     memcmp(c->is_lost, c->identity.is_lost, sizeof c->is_lost) != 0;
+    if (c->identity_write.is_under_way || !(has_level || has_map || has_fence)) {
         return;
     }
     struct identity next = c->identity;

@@ -95,6 +95,8 @@ static const char *const help_lines[] = {
     "    Drain the node, and then take it out of the cluster for good.",
     "COPIES 3|5",
     "    Give each group so many voters. With five, any two nodes may fail.",
+    "RECOVER [AUTH <user> <password>] CHECK|ACCEPT-LOSS <nodes> <lock-delay> <token-floor>",
+    "    Take the next step of `dougong recover`, or only say what it may lose.",
     "SPLIT [<group>]",
     "    Plan to give half of the group, or of the largest one, to a new group.",
     "BACKUP BEGIN|END|DONE <id>",
@@ -261,6 +263,20 @@ static const struct command dougong_subcommands[] = {
         .flags = COMMAND_PREPARED | COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI,
         .complexity = "O(N) where N is the number of groups",
         .summary = "Gives each group three or five voters",
+    },
+    {
+        .name = "recover",
+        .preparation = PREPARE_RECOVER,
+        .secrets = SECRETS_LOGIN_OPTION,
+        SUBCOMMAND,
+        .handler = command_reply_prepared,
+        .arity = -6,
+        .arity_max = 9,
+        .syntax = "[AUTH user password] <CHECK | ACCEPT-LOSS> nodes lock-delay:int token-floor:int",
+        .flags = COMMAND_PREPARED | COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI |
+                 COMMAND_STALE_OK | COMMAND_SKIP_MONITOR | COMMAND_SKIP_SLOWLOG,
+        .complexity = "O(N) where N is the number of groups",
+        .summary = "Takes a step in repairing the groups that have lost their majority",
     },
     DOUGONG_ORDER("split",
                   PREPARE_SPLIT,
@@ -432,7 +448,8 @@ static enum command_result map_swap_run(struct command_call *call)
     if (next.value.size > MAP_TEXT_BYTES_MAX || !string_is_flat(&stored)) {
         return command_fail(call, "ERR this is no map");
     }
-    if (map_epoch_of(next.value) != map_epoch_of(stored.object.value) + 1) {
+    int64_t step = (int64_t)map_epoch_of(next.value) - map_epoch_of(stored.object.value);
+    if (step <= 0 || (step > 1 && step % MAP_RECOVERY_EPOCHS != 0)) {
         return string_write(call, &stored) ? COMMAND_DONE : COMMAND_NOT_CACHED;
     }
     resp_write_simple(call->reply, "OK");

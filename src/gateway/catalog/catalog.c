@@ -42,6 +42,7 @@ static const struct {
     [PREPARE_DRAIN] = {catalog_drain, true},
     [PREPARE_REMOVE] = {catalog_remove, true},
     [PREPARE_SPLIT] = {catalog_split, true},
+    [PREPARE_RECOVER] = {catalog_recover, true},
     [PREPARE_PREFER] = {catalog_prefer, true},
     [PREPARE_COPIES] = {catalog_copies, true},
     [PREPARE_REMOVE_USERS] = {catalog_remove_users, true},

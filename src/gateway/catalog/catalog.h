@@ -14,6 +14,8 @@
 
 struct catalog;
 struct map;
+struct recovery_order;
+struct recovery_report;
 
 /* All pointers are borrowed. */
 struct catalog_options {
@@ -43,6 +45,12 @@ struct catalog_options {
     void (*slowlog)(void *owner, struct buf *out);
     /* Writes the answer to a poll of that node. It may be NULL. */
     void (*polled)(void *owner, uint32_t node, struct bytes question, struct buf *out);
+    /* Obeys the order, completes the report and appends it. It may be NULL, and then `map` too. */
+    void (*recover)(void *owner,
+                    const struct recovery_order *order,
+                    struct recovery_report *report,
+                    struct buf *out);
+    struct map *const *map; /* this node's newest */
     void *owner;
 };
 

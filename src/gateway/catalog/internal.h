@@ -31,6 +31,12 @@ struct refresher {
     uint64_t restate_us; /* when to store that version anew */
 };
 
+/* After a recovery, this node stores its copy of a series anew, up to that version. */
+struct restater {
+    const struct series *series; /* NULL if no routine does that */
+    int64_t version;
+};
+
 struct catalog {
     struct catalog_options options;
     struct channel channel; /* A link has a gap until its node is told that there are users. */
@@ -47,6 +53,7 @@ struct catalog {
     bool are_changes_announced; /* That version has LIBRARIES_FORMAT_ANNOUNCED. */
     struct functions functions;
     struct refresher refresher;
+    struct restater restater;
     struct buf user_patches; /* this node's version of the users; empty if it is stored whole */
     struct catalog_routine *renewer; /* NULL while the users need no lease */
     bool is_renewer_asleep;
@@ -80,6 +87,7 @@ enum catalog_question {
     CATALOG_SECTION = 14,
     CATALOG_SECTION_TAKEN = 15,
     CATALOG_POLL = 16, /* Only the sessions know what it asks (LEVEL_HOSTS). */
+    CATALOG_RECOVER = 17, /* a struct recovery_order, which is answered with a report */
 };
 
 /*
@@ -119,7 +127,8 @@ struct catalog_routine {
     uint32_t reservations;   /* its names in catalog.fetching */
     bool is_running;         /* Nothing may wake a routine from its own fiber. */
     bool has_yes;
-    bool gathers; /* `out` gets the answer of each node, as a bulk string. */
+    bool is_ahead; /* The series that it has read last lacks a version that this node has. */
+    bool gathers;  /* `out` gets the answer of each node, as a bulk string. */
 };
 
 static inline struct bytes routine_last_arg(const struct catalog_routine *routine)
@@ -172,6 +181,8 @@ struct series {
     int64_t (*known)(const struct catalog *c);
     /* Installs a version, unless the node has a newer one by now. False is an error. */
     bool (*take)(struct catalog_routine *routine, struct bytes stored, int64_t version);
+    /* Writes this node's copy, so that it can be stored as this version. False is an error. */
+    bool (*restate)(struct catalog_routine *routine, int64_t version, struct buf *out);
 };
 /* Runs a command on the field of a version. */
 MUST_CHECK bool routine_ask_version(struct catalog_routine *routine,
@@ -195,6 +206,15 @@ MUST_CHECK bool routine_read_version(struct catalog_routine *routine,
 void routine_trim_series(struct catalog_routine *routine,
                          const struct series *series,
                          int64_t version);
+
+/* Stores this node's copy as each missing version up to this one (RECOVER-7). */
+void routine_restate_series(struct catalog_routine *routine,
+                            const struct series *series,
+                            int64_t last);
+
+/* recovery.c */
+void catalog_recover(struct catalog_routine *routine);
+struct bytes catalog_answer_recovery(struct catalog *c, struct bytes about);
 
 /* users.c */
 extern const struct series catalog_users;
@@ -273,6 +293,7 @@ void catalog_script_flush(struct catalog_routine *routine);
 void catalog_script_load(struct catalog_routine *routine);
 
 /* library_changes.c */
+extern const struct series catalog_libraries;
 /* Brings catalog.libraries to the newest version that was stored before the call. */
 MUST_CHECK bool routine_read_libraries(struct catalog_routine *routine);
 MUST_CHECK bool routine_flush_libraries(struct catalog_routine *routine);

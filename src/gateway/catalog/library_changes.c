@@ -41,11 +41,24 @@ static bool decode(struct catalog_routine *routine, struct bytes stored, int64_t
     return is_good || routine_fail(routine, "ERR the stored libraries make no sense");
 }
 
-static const struct series series = {.key = CATALOG_KEY_LIBRARIES, .known = known, .take = decode};
+/* The plain format keeps leaders from trusting any of the versions that follow each other now. */
+static bool restate(struct catalog_routine *routine, int64_t version, struct buf *out)
+{
+    int64_t next = known(routine->catalog) + 1;
+    libraries_encode(&routine->catalog->libraries, out);
+    out->data[0] = LIBRARIES_FORMAT;
+    bool is_revoked = true;
+    for (; is_revoked && version <= next; version++) {
+        is_revoked = routine_revoke_libraries(routine, version);
+    }
+    return is_revoked;
+}
+
+const struct series catalog_libraries = {CATALOG_KEY_LIBRARIES, known, decode, restate};
 
 bool routine_read_libraries(struct catalog_routine *routine)
 {
-    return routine_read_series(routine, &series);
+    return routine_read_series(routine, &catalog_libraries);
 }
 
 /* ---- changing -------------------------------------------------------------------------------- */
@@ -124,11 +137,11 @@ static bool store(struct catalog_routine *routine, struct libraries *set)
     struct buf value = buf_empty(BUF_UNBOUNDED);
     libraries_encode(set, &value);
     value.data[0] = format;
-    bool is_stored = routine_extend_series(routine, &series, version, buf_bytes(&value));
+    bool is_stored = routine_extend_series(routine, &catalog_libraries, version, buf_bytes(&value));
     buf_deinit(&value);
     if (is_stored) {
         install(c, set, version, format);
-        routine_trim_series(routine, &series, version - 1);
+        routine_trim_series(routine, &catalog_libraries, version - 1);
     }
     return is_stored;
 }

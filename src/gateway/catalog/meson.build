@@ -13,6 +13,7 @@ catalog_lib = static_library(
         'nodes.c',
         'peers.c',
         'records.c',
+        'recovery.c',
         'revocation.c',
         'scripts.c',
         'series.c',
@@ -21,10 +22,10 @@ catalog_lib = static_library(
         'users_lease.c',
     ),
     include_directories: root_inc,
-    dependencies: [call_dep],
+    dependencies: [call_dep, recovery_dep],
 )
 catalog_dep = declare_dependency(
     link_with: catalog_lib,
     include_directories: root_inc,
-    dependencies: [call_dep],
+    dependencies: [call_dep, recovery_dep],
 )

@@ -77,6 +77,9 @@ static bool answer(struct catalog *c,
                c->options.acl->version < c->options.acl->version_heard;
     case CATALOG_LIMIT:
         return catalog_take_limit(c, about);
+    case CATALOG_RECOVER:
+        *out_text = catalog_answer_recovery(c, about);
+        return true;
     case CATALOG_HOT_KEYS:
         *out_text = report(c, c->options.hot_keys);
         return true;

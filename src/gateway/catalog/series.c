@@ -49,12 +49,14 @@ static bool fetch(struct catalog_routine *routine, const struct series *series, 
 bool routine_read_series(struct catalog_routine *routine, const struct series *series)
 {
     int64_t newest = 0;
+    int64_t known_before = series->known(routine->catalog);
     do {
         if (!routine_has_time(routine) ||
             !routine_ask_version(routine, series->key, COMMAND_ID_HLEN, 0, (struct bytes){0})) {
             return false;
         }
         newest = routine->call.value.integer;
+        routine->is_ahead = newest < known_before;
         if (newest > series->known(routine->catalog) && !fetch(routine, series, newest)) {
             return false;
         }
@@ -69,6 +71,10 @@ bool routine_extend_series(struct catalog_routine *routine,
 {
     /* A gap would make HLEN wrong, and an empty value would pass for a trimmed one. */
     ensure(version > 0 && version - 1 <= series->known(routine->catalog) && value.size > 0);
+    if (routine->is_ahead) {
+        return routine_fail(routine,
+                            "TRYAGAIN `dougong recover` has not ended; nothing was changed");
+    }
     return routine_ask_version(routine, series->key, COMMAND_ID_HSETNX, version, value) &&
            routine->call.value.integer == 1;
 }
@@ -82,4 +88,28 @@ void routine_trim_series(struct catalog_routine *routine,
         !routine_ask_version(routine, series->key, COMMAND_ID_HSET, version, bytes_of_text(""))) {
         buf_clear(&routine->out, 0); /* The old version only wastes its space. */
     }
+}
+
+void routine_restate_series(struct catalog_routine *routine,
+                            const struct series *series,
+                            int64_t last)
+{
+    struct buf value = buf_empty(BUF_UNBOUNDED);
+    bool goes_on = routine_read_series(routine, series) &&
+                   routine_ask_version(routine, series->key, COMMAND_ID_HLEN, 0, (struct bytes){0});
+    int64_t version = goes_on ? routine->call.value.integer + 1 : 0;
+    goes_on = goes_on && version <= last && series->restate(routine, version, &value);
+    for (; goes_on && version <= last; version++) {
+        reached("recovery: a series is stored anew");
+        goes_on = routine_ask_version(routine,
+                                      series->key,
+                                      COMMAND_ID_HSETNX,
+                                      version,
+                                      buf_bytes(&value));
+        if (goes_on && routine->call.value.integer == 1 &&
+            version <= series->known(routine->catalog)) {
+            routine_trim_series(routine, series, version - 1);
+        }
+    }
+    buf_deinit(&value);
 }

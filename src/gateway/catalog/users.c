@@ -84,7 +84,14 @@ static bool take(struct catalog_routine *routine, struct bytes stored, int64_t v
                     : install(routine, stored, none, version);
 }
 
-const struct series catalog_users = {.key = CATALOG_KEY_USERS, .known = known, .take = take};
+static bool restate(struct catalog_routine *routine, int64_t version, struct buf *out)
+{
+    (void)version;
+    users_encode_patched(&routine->catalog->options.acl->users, &(struct users){0}, out);
+    return true;
+}
+
+const struct series catalog_users = {CATALOG_KEY_USERS, known, take, restate};
 
 /* ---- one change ------------------------------------------------------------------------------ */
 

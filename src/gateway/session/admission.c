@@ -98,12 +98,67 @@ static void refuse_stranger(const struct command *command, struct buf *reply)
                       is_sentinel ? " The Sentinels need the same login as the master." : "");
 }
 
+/*
+ * A recovery is needed when nobody can log in, so it brings its own credentials, and is judged by
+ * the users that this node has last known. It never logs the connection in (RECOVER-8).
+ */
+static enum admission admit_recovery(struct session *session,
+                                     const struct txn_command *c,
+                                     struct buf *reply)
+{
+    struct server *s = session->server;
+    struct credentials given = {bytes_of_text(USER_DEFAULT), bytes_of_text("")};
+    bool has_credentials = command_credentials(c->command, c->args, c->arg_count, &given);
+    if (s->acl.state == ACL_GUARDED && s->acl.version == 0 && !s->acl.has_preset) {
+        resp_write_error(reply,
+                         "ERR this node has not read the users since its start; ask another, or "
+                         "start it with --requirepass");
+        return ADMISSION_REFUSED;
+    }
+    if (has_credentials && session_awaits_scrypt(session, &given)) {
+        return ADMISSION_WAITS;
+    }
+    const struct user *user = users_find(&s->acl.users, given.user);
+    struct verdict v = {.reason = DENIAL_AUTH, .object = c->args[0]};
+    if (credentials_are_right(&s->acl, user, &given)) {
+        v = command_may(buf_bytes(&user->rights), c->command, c->args, c->arg_count);
+    } else if (!has_credentials) {
+        refuse_stranger(c->command, reply);
+        return ADMISSION_REFUSED;
+    }
+    if (v.reason == DENIAL_NONE) {
+        return ADMISSION_GRANTED;
+    }
+    verdict_log(&v, &s->facts, &session->client, "toplevel", &given.user);
+    if (v.reason == DENIAL_AUTH) {
+        resp_write_error(reply, "WRONGPASS invalid username-password pair or user is disabled.");
+    } else {
+        verdict_write(&v, VERDICT_DIRECT, reply);
+    }
+    return ADMISSION_REFUSED;
+}
+
+static bool is_recovery_without_login(const struct session *session, const struct txn_command *c)
+{
+    const struct server *s = session->server;
+    struct credentials given;
+    if (c->command->preparation != PREPARE_RECOVER) {
+        return false;
+    }
+    return acl_is_current(&s->acl, session->taken_us)
+               ? command_credentials(c->command, c->args, c->arg_count, &given)
+               : s->missing != NULL || s->acl.version < s->acl.version_heard;
+}
+
 enum admission session_admit(struct session *session,
                              const struct txn_command *c,
                              struct buf *reply)
 {
     struct server *s = session->server;
     struct client *client = &session->client;
+    if (is_recovery_without_login(session, c)) {
+        return admit_recovery(session, c, reply);
+    }
     if (acl_is_current(&s->acl, session->taken_us)) {
         if (client->login == CLIENT_LOGIN_UNDECIDED) {
             client->login = user_is_open(client->user) ? CLIENT_LOGIN_IMPLIED : CLIENT_LOGIN_NONE;

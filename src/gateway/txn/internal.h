@@ -741,6 +741,9 @@ static inline bool txn_is_sequenced(const struct txn_attempt *attempt)
 
 /* vote/recover.c */
 void txn_recover_init(struct txn_manager *m);
+/* Tells the operator the keys of a transaction that commits although its outcome is lost. */
+void txn_log_guess(struct txn_attempt *attempt);
+bool txn_may_have_lost(const struct txn_manager *m);
 
 /* vote/watermark.c */
 void txn_watermark_init(struct txn_manager *m);

@@ -43,7 +43,8 @@ struct txn_options {
     const struct router_group *groups; /* borrowed likewise */
     /* This is borrowed. It is the level that all nodes have confirmed; NULL means the first. */
     const uint32_t *level;
-    struct scripts *scripts; /* borrowed; NULL if no script is ever submitted */
+    const bool *may_have_lost; /* Some group may have lost entries (RECOVER-5); may be NULL. */
+    struct scripts *scripts;   /* borrowed; NULL if no script is ever submitted */
     /* This is borrowed. It is the time of a script, where 0 is no limit; NULL means the default. */
     const uint64_t *script_time_ms;
     /* If not 0, a piece has about this many keys, and a transaction with more is large. */

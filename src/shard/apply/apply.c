@@ -70,7 +70,8 @@ static enum status run(struct shard *s, const struct shard_command *c, struct bu
     if (s->state.is_new) {
         shard_note_use(s, c->command);
     }
-    if (shard_has_loaded(s) && shard_shuts_out_logged(s, c, reply)) {
+    if ((shard_has_loaded(s) || s->state.load.locks_from_ms != 0) &&
+        shard_shuts_out_logged(s, c, reply)) {
         return STATUS_OK;
     }
     /* The commands of an entry share its seed, and each takes a range of its own from there. */

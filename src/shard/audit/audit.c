@@ -348,6 +348,8 @@ uint64_t shard_hash(const struct shard *s)
         loading_state_append(&load, &s->state.load);
         hash = mix_bytes(hash, buf_bytes(&load));
         buf_deinit(&load);
+    } else if (s->state.load.locks_from_ms != 0) {
+        hash = mix(hash, s->state.load.locks_from_ms);
     }
     if (s->state.is_new) {
         hash = mix(hash, 1);

@@ -112,7 +112,7 @@ bool shard_shuts_out_logged(struct shard *s, const struct shard_command *c, stru
     if (shard_shuts_out(s, c->command, c->head.pass, reply) || delays_lock(s, c->command, reply)) {
         return true;
     }
-    if (!s->state.load.has_writes) {
+    if (!s->state.load.has_writes && shard_has_loaded(s)) {
         s->state.load.has_writes = is_ordinary_write(c->command) && needs_pass(s, c->command) &&
                                    !is_upkeep_of_tree(s, c->command);
     }

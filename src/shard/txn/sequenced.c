@@ -116,6 +116,7 @@ enum status sequenced_execute(struct shard *s,
     struct bytes work = sequenced_work(s, &order->id);
     if (work.size == 0 &&
         participant_judge(s->state.participant, &order->id, true) != PARTICIPANT_REPEATED) {
+        exec_answer(call->reply, &(struct txn_answer){.state = TXN_STATE_FINISHED});
         return vote_violated(s, &order->id, "EXECUTE without a sequenced yes (SEQ-2)");
     }
     if (work.size == 0 || sequenced_work(s, &predecessor).size > 0) {

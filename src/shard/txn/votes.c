@@ -60,6 +60,16 @@ enum status vote_violated(struct shard *s, const struct txn_id *id, const char *
     if (s->is_rescued) {
         return STATUS_OK; /* A deposed leader's log may lack a vote that its successor has given. */
     }
+    if (s->options.may_have_lost != NULL && *s->options.may_have_lost) {
+        reached("recovery: a group goes on despite a torn transaction");
+        env_log(s->env,
+                s->has_logged_torn ? ENV_LEVEL_DEBUG : ENV_LEVEL_WARNING,
+                "transaction_torn group=%u: %s",
+                (unsigned)s->options.group,
+                rule);
+        s->has_logged_torn = true;
+        return STATUS_OK;
+    }
     env_halt(s->env,
              "group %u: transaction %u.%u.%llu: %s; the data of some node is damaged or came from "
              "an older copy: keep all of it, and report this",
@@ -655,17 +665,25 @@ static enum status apply_outcome(struct shard *s,
         reached("shard: an outcome came again");
         break;
     case PARTICIPANT_VIOLATED:
-        return vote_violated(s,
-                             id,
-                             is_commit ? "COMMIT where the vote was no, or none (TXN-7)"
-                                       : "ABORT where it was committed (TXN-7)");
+        status = vote_violated(s,
+                               id,
+                               is_commit ? "COMMIT where the vote was no, or none (TXN-7)"
+                                         : "ABORT where it was committed (TXN-7)");
+        if (status != STATUS_OK || s->is_rescued) {
+            return status;
+        }
+        is_commit = !is_commit; /* The pieces follow what this group has of their head. */
+        break;
     }
     if (status == STATUS_OK) {
         status = settle_pieces(s, id, is_commit, outcome != PARTICIPANT_APPLIES);
     }
     if (status == STATUS_OK) {
         bool has_more = participant_next_piece(s->state.participant, id, 0, &piece);
-        answer_state(has_more ? TXN_STATE_YES : participant_state(s->state.participant, id), reply);
+        enum txn_state state = outcome == PARTICIPANT_VIOLATED
+                                   ? TXN_STATE_FINISHED
+                                   : participant_state(s->state.participant, id);
+        answer_state(has_more ? TXN_STATE_YES : state, reply);
     }
     return status;
 }
@@ -726,16 +744,17 @@ enum status shard_order_apply(struct shard *s, const struct command_call *call)
         break;
     case COMMAND_ID_TXNEND:
         if (!participant_end(votes, id->node, id->start_number)) {
-            return vote_violated(s,
-                                 id,
-                                 "its coordinator was ended, and it is not over here (TXN-12)");
+            status =
+                vote_violated(s, id, "its coordinator was ended, and it is not over here (TXN-12)");
+            prepared =
+                1 + participant_close(votes, id->node, id->start_number); /* It asks again. */
         }
         break;
     default:
         ensure(call->command->id == COMMAND_ID_TXNMARK);
     }
     exec_answer(call->reply, &(struct txn_answer){.prepared = prepared});
-    return STATUS_OK;
+    return status;
 }
 
 /* The answer only says that the earlier writes to the keys are applied. */

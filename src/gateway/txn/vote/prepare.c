@@ -206,9 +206,11 @@ static void part_failed(struct txn_part *part)
 
 /* ---- what a vote means ----------------------------------------------------------------------- */
 
+/* A forgotten vote is judged only after a loss of entries. Most transactions commit (RECOVER-5). */
 static bool is_yes(const struct txn_part *part)
 {
-    return part->state == TXN_STATE_YES || part->state == TXN_STATE_COMMITTED;
+    return part->state == TXN_STATE_YES || part->state == TXN_STATE_COMMITTED ||
+           part->state == TXN_STATE_FINISHED;
 }
 
 /* A no counts if it is applied, and so final (TXN-4), or if the PREPARE can never be voted on. */
@@ -243,7 +245,7 @@ static enum txn_decision judge(const struct txn_attempt *attempt)
         is_one_no = is_one_no || is_no(part);
         is_one_committed = is_one_committed || part->state == TXN_STATE_COMMITTED;
     }
-    if (is_one_no && is_one_committed && attempt->hold_ms == 0) {
+    if (is_one_no && is_one_committed && attempt->hold_ms == 0 && !txn_may_have_lost(attempt->m)) {
         violated(attempt, "committed in one group, and refused in another (TXN-7)");
         return TXN_OPEN;
     }
@@ -542,7 +544,7 @@ static void attempt_step(struct txn_attempt *attempt)
     if (attempt->m->env->is_halted) {
         return;
     }
-    if (attempt->is_finished && attempt->decision == TXN_OPEN) {
+    if (attempt->is_finished && attempt->decision == TXN_OPEN && !txn_may_have_lost(attempt->m)) {
         if (!attempt->is_over) {
             validate_finished(attempt);
         }
@@ -555,6 +557,9 @@ static void attempt_step(struct txn_attempt *attempt)
         attempt->decision = judge(attempt);
         if (attempt->decision != TXN_OPEN) {
             attempt->m->counts.recovered += attempt->is_recovery ? 1 : 0;
+            if (attempt->is_finished && attempt->decision == TXN_COMMITS) {
+                txn_log_guess(attempt);
+            }
             decided(attempt);
         } else if (!attempt->m->env->is_halted) {
             txn_attempt_ask(attempt);

@@ -7,6 +7,9 @@
 #include "base/endian.h"
 #include "gateway/txn/internal.h"
 
+#define GUESSED_KEYS_LOGGED 64u
+#define GUESSED_KEY_BYTES 128u
+
 struct search {
     struct txn_manager *m;
     uint32_t group;
@@ -14,6 +17,11 @@ struct search {
     uint32_t count;
     struct list found; /* struct txn_attempt: recoveries to start */
 };
+
+bool txn_may_have_lost(const struct txn_manager *m)
+{
+    return m->options.may_have_lost != NULL && *m->options.may_have_lost;
+}
 
 static void begin(struct search *s, const struct txn_id *id, const struct txn_record *record)
 {
@@ -67,6 +75,9 @@ static void on_prepared(void *ctx,
     if (!knows_participants(m, record)) {
         return;
     }
+    if (txn_may_have_lost(m) && id->sequence <= txn_watermark(m, s->group)) {
+        is_own = false; /* The attempt is over, and the group has lost its outcome. */
+    }
     /* This process is already driving its own attempts to their outcome. */
     if (!is_own && has_room && is_overdue(s, id, since_us) &&
         !omap_has(&m->recovering, txn_id_name(id))) {
@@ -91,6 +102,39 @@ static void look_through(struct txn_due *due)
         txn_attempt_ask(container_of(link, struct txn_attempt, link));
     }
     txn_due_set(m, due, look_through, TXN_RECOVERY_TICK_MS);
+}
+
+static void log_keys(void *ctx,
+                     const struct txn_id *id,
+                     const struct txn_record *record,
+                     uint64_t since_us)
+{
+    const struct txn_attempt *attempt = ctx;
+    struct bytes locks = txn_id_equal(id, &attempt->id) ? record->locks : (struct bytes){0};
+    struct txn_lock lock;
+    (void)since_us;
+    for (unsigned count = 0; count < GUESSED_KEYS_LOGGED && txn_lock_next(&locks, &lock); count++) {
+        char key[GUESSED_KEY_BYTES] = "";
+        for (size_t i = 0; i < MIN(lock.key.size, sizeof key - 1); i++) {
+            key[i] =
+                (char)(lock.key.data[i] > ' ' && lock.key.data[i] <= '~' ? lock.key.data[i] : '?');
+        }
+        reached("recovery: an outcome is guessed");
+        env_log(attempt->m->env,
+                ENV_LEVEL_WARNING,
+                "transaction_guessed group=%u db=%u key=%s",
+                (unsigned)attempt->home,
+                (unsigned)lock.database,
+                key);
+    }
+}
+
+void txn_log_guess(struct txn_attempt *attempt)
+{
+    struct shard *shard = attempt->m->options.groups[attempt->home].shard;
+    if (shard != NULL) {
+        shard_each_prepared(shard, log_keys, attempt);
+    }
 }
 
 void txn_recover_init(struct txn_manager *m)

@@ -53,7 +53,11 @@ bool txn_has_sequencer(struct txn_manager *m)
 struct bytes txn_predecessor_of(const struct txn_part *part)
 {
     const struct txn_attempt *attempt = part->attempt;
+    static const uint8_t nobody[TXN_ID_BYTES];
     struct txn_answer answer;
+    if (attempt->is_finished) {
+        return bytes_of(nobody, sizeof nobody); /* The sequencer has forgotten it (RECOVER-5). */
+    }
     return txn_answer_of(&attempt->parts[0].call, &answer)
                ? txn_predecessor_in(answer.replies, buf_bytes(&attempt->participants), part->group)
                : (struct bytes){0};
