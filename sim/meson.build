@@ -146,6 +146,7 @@ sim_lib = static_library(
         'plans/mixes.c',
         'plans/orphans.c',
         'plans/plan.c',
+        'plans/recovery.c',
         'plans/restarts.c',
         'plans/spans.c',
         'plans/splits.c',

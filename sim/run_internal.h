@@ -93,6 +93,10 @@ void run_zones(struct run *r);
 void run_hosts(struct run *r);
 /* Takes the place of run_phases in the plan `volumes` (plans/volumes.c). */
 void run_volumes(struct run *r);
+/* Does the same in the plan `recovery` (plans/recovery.c). */
+void run_recovery(struct run *r);
+/* Turns the usual checkers off, for a plan that has its own. */
+void run_take_over(struct run *r, void *owner, void (*turned)(void *owner, struct sim_env *e));
 /* Tries the limit of a healed cluster, and lifts it in the end (plans/evictions_story.c). */
 void run_evictions(struct run *r);
 /* Tells stories about copied directories (plans/copies_stories.c). The second ends the run. */

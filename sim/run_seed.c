@@ -380,6 +380,13 @@ static void note_point(void *ctx, const struct coverage_point *point)
         {"node: a stand-in waits for a majority", RUN_STAND_IN_WAITED, 1},
         {"volumes: the cluster outlives all founders", RUN_FOUNDERS_LOST, 1},
         {"node: a second cluster gives way", RUN_GAVE_WAY, 1},
+        {"recovery: a current survivor loses nothing", RUN_RECOVERY_CURRENT, 1},
+        {"recovery: an announced write is missing", RUN_RECOVERY_LAGGING, 1},
+        {"recovery: a group begins anew", RUN_RECOVERY_EMPTY, 1},
+        {"recovery: a split is repeated", RUN_RECOVERY_SPLIT, 1},
+        {"recovery: an outcome is guessed", RUN_RECOVERY_GUESSED, 1},
+        {"recovery: a series is stored anew", RUN_RECOVERY_USERS, 1},
+        {"recovery: the lost nodes return before its end", RUN_RECOVERY_RETURN, 1},
         {"split: planned by the cluster", RUN_SPLITS_UNASKED, 1},
         {"split: called off", RUN_CALLED_OFF, 1},
         {"split: a snapshot narrows a replica", RUN_SPLIT_MISSED, 1},
@@ -513,6 +520,16 @@ static void restore(struct run *old, struct run_result *result)
     mem_free(r);
 }
 
+void run_take_over(struct run *r, void *owner, void (*turned)(void *owner, struct sim_env *e))
+{
+    r->network.owner = owner;
+    r->network.turned = turned;
+    r->network.crashing = NULL;
+    r->network.lock_seen = NULL;
+    r->network.eviction_seen = NULL;
+    r->network.zk_applied = NULL;
+}
+
 void run_seed(uint64_t seed,
               enum plan_kind forced_plan,
               enum layout_kind layout,
@@ -528,6 +545,8 @@ void run_seed(uint64_t seed,
     run_init(&r);
     if (r.plan.kind == PLAN_VOLUMES) {
         run_volumes(&r);
+    } else if (r.plan.kind == PLAN_RECOVERY) {
+        run_recovery(&r);
     } else {
         run_phases(&r);
     }

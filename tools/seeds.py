@@ -261,6 +261,14 @@ PLANS = [
         quotas={"runs with volumes": {"*": 5}},
     ),
     Plan("volumes", first(100, 2000), sample=4, sources=["src/cluster/identity/"]),
+    Plan(
+        "recovery",
+        first(400),
+        sample=12,
+        checked=8,
+        sources=["src/recovery/", "src/cluster/", "src/gateway/catalog/", "sim/plans/recovery"],
+        quotas={"runs with recoveries": {"splits": 1, "users": 1, "*": 10}},
+    ),
     Plan("rejoins", first(1), sample=1, sources=["src/consensus/"]),
     Plan(
         "restarts",

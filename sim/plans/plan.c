@@ -41,7 +41,7 @@ const char *plan_name(enum plan_kind kind)
         "combined", "spans",     "orders",    "stale",    "mixes",   "copies",      "streams",
         "backups",  "evictions", "znodes",    "clocks",   "members", "rejoins",     "heirs",
         "learners", "spread",    "leases",    "restarts", "joins",   "volumes",     "cuts",
-        "zones",    "hosts",     "five",      "splits",
+        "zones",    "hosts",     "five",      "recovery", "splits",
     };
     ensure(kind < PLAN_KIND_COUNT);
     return names[kind];
@@ -418,6 +418,7 @@ static void pick_short(struct plan *plan, uint64_t seed, struct prng *p)
         [PLAN_BACKUPS] = plan_pick_backups,
         [PLAN_EVICTIONS] = plan_pick_evictions,
         [PLAN_ZNODES] = plan_pick_znodes,
+        [PLAN_RECOVERY] = plan_pick_recovery,
         [PLAN_VOLUMES] = plan_pick_volumes,
     };
     if (without_seed[plan->kind] != NULL) {

@@ -78,6 +78,7 @@ enum plan_kind {
     PLAN_ZONES,    /* some nodes are far, preferred or non-voting, and leaders must follow */
     PLAN_HOSTS,    /* whole hosts and zones fail, and writes must resume */
     PLAN_FIVE,     /* the same for any two nodes, with five copies */
+    PLAN_RECOVERY, /* groups lose their majority for good, and an operator recovers them */
     PLAN_SPLITS,   /* stands for another kind, with splits */
     PLAN_KIND_COUNT,
 };
@@ -196,6 +197,8 @@ void plan_pick_evictions(struct plan *plan, struct prng *p);
 void plan_pick_znodes(struct plan *plan, struct prng *p);
 /* Turns a plan into PLAN_CLOCKS (clocks.c). */
 void plan_pick_clocks(struct plan *plan, uint64_t seed, struct prng *p);
+/* Turns a plan into PLAN_RECOVERY (recovery.c). */
+void plan_pick_recovery(struct plan *plan, struct prng *p);
 /* Turns a plan into PLAN_VOLUMES (volumes.c). */
 void plan_pick_volumes(struct plan *plan, struct prng *p);
 /* Turns a plan into PLAN_ZONES (zones.c). */

@@ -413,12 +413,7 @@ static void strike(struct volumes *v, uint32_t struck)
 void run_volumes(struct run *r)
 {
     struct volumes v = {.r = r};
-    r->network.owner = &v;
-    r->network.turned = on_turned;
-    r->network.crashing = NULL;
-    r->network.lock_seen = NULL;
-    r->network.eviction_seen = NULL;
-    r->network.zk_applied = NULL;
+    run_take_over(r, &v, on_turned);
     asker_init(&v.asker, &r->workload, PURPOSE_CLIENT, on_done, &v);
     each_machine(e, &v, ALL) {
         sim_image_init(&v.away[e->index]);
@@ -437,6 +432,5 @@ void run_volumes(struct run *r)
         sim_image_deinit(&v.away[e->index]);
     }
     asker_deinit(&v.asker);
-    r->network.turned = NULL;
-    r->network.owner = r;
+    run_take_over(r, r, NULL);
 }
