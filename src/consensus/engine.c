@@ -447,6 +447,10 @@ enum status engine_change(struct engine *e,
         !guard_g4_leaves_voters(&current, config)) {
         return STATUS_INVALID;
     }
+    /* With that entry alone in its log, it could neither campaign nor give the old set its vote. */
+    if (engine_config_is_joint(&current) && !engine_config_is_voter(config, e->id)) {
+        return STATUS_INVALID;
+    }
     if (!guard_g11_may_change(r)) {
         /* libraft gives a new leader no no-op if all of its log is committed. */
         if (guard_term_of(r, e->last_index) != r->current_term) {

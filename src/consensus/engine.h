@@ -45,9 +45,20 @@ struct engine_entry {
     struct bytes payload;
 };
 
+/*
+ * A joint configuration has two sets of voters, the old and the new, and each decision needs a
+ * majority of both (engine_joint.c). These numbers are on disk and on the wire.
+ */
+enum engine_side {
+    ENGINE_STAYING,  /* Its role is the same in both sets, or the configuration is not joint. */
+    ENGINE_OUTGOING, /* It votes only in the old set. */
+    ENGINE_INCOMING, /* It votes only in the new set. */
+};
+
 struct engine_member {
-    uint64_t id; /* positive; a replica that is added again gets a new id (MOVE-1) */
-    bool is_voter;
+    uint64_t id;   /* positive; a replica that is added again gets a new id (MOVE-1) */
+    bool is_voter; /* in either set */
+    enum engine_side side;
 };
 
 struct engine_config {
@@ -211,12 +222,13 @@ MUST_CHECK enum status engine_config_applied(struct engine *e,
                                              uint64_t index,
                                              struct bytes payload);
 /*
- * Proposes a configuration that differs from the current one in one member. Its index is ignored.
+ * Proposes a configuration that differs from the current one in one member, or a joint one whose
+ * old set is the current one, or the new set of the current joint one. Its index is ignored.
  *
  * Returns BUSY, meaning try again, if this member is not the leader, if a change, promotion or
  * transfer is in progress, or if no entry of the current term is committed yet (G11; the engine
- * proposes a no-op if the term has no entry). Returns INVALID unless there is exactly one
- * difference, or if the change would go from two voters to one (G4).
+ * proposes a no-op if the term has no entry). Returns INVALID for any other
+ * configuration, if the change would go from two voters to one (G4), or if this leader is outgoing.
  */
 MUST_CHECK enum status engine_change(struct engine *e,
                                      uint64_t now_ms,
@@ -294,5 +306,17 @@ MUST_CHECK enum status engine_config_decode(struct bytes payload, struct engine_
 
 unsigned engine_config_voters(const struct engine_config *config);
 bool engine_config_is_voter(const struct engine_config *config, uint64_t id);
+/* Compares the members, but not the indices. */
+bool engine_config_is_same(const struct engine_config *a, const struct engine_config *b);
+bool engine_config_is_joint(const struct engine_config *config);
+/* Gets one set of a joint configuration, by making learners of the voters on the other side. */
+void engine_config_without(const struct engine_config *config,
+                           enum engine_side side,
+                           struct engine_config *out_config);
+/*
+ * Returns the highest value that a majority of the voters has reached, in both sets if there are
+ * two. values are at the members' positions.
+ */
+uint64_t engine_config_agreed(const struct engine_config *config, const uint64_t *values);
 
 #endif

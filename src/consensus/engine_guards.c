@@ -60,6 +60,11 @@ bool guard_is_streaming(const struct raft *r, uint64_t id)
     return is_in_state(r, position_of(r, id), PROGRESS_PIPELINE);
 }
 
+bool guard_has_answered(struct raft *r, uint64_t id)
+{
+    return progressHasContactedRecently(r, position_of(r, id));
+}
+
 void guard_set_next(struct raft *r, uint64_t id, uint64_t index)
 {
     unsigned i = position_of(r, id);

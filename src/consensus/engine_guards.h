@@ -24,6 +24,8 @@ int guard_role_of(const struct raft *r, uint64_t id);
 
 /* These implement engine_is_streaming, engine_sent_up_to and engine_probe. */
 bool guard_is_streaming(const struct raft *r, uint64_t id);
+/* Returns true if the member counts in this leader's next check for a majority. */
+bool guard_has_answered(struct raft *r, uint64_t id);
 void guard_set_next(struct raft *r, uint64_t id, uint64_t index);
 void guard_end_stream(struct raft *r, uint64_t id);
 

@@ -53,6 +53,19 @@ MUST_CHECK enum status engine_tell(struct engine *e, int rv);
 /* Returns true if the last step set this RAFT_UPDATE_ flag. */
 bool engine_has(const struct engine *e, unsigned flag);
 
+/* engine_joint.c */
+/*
+ * In a joint configuration each address begins with this letter plus the member's side. So the
+ * sides go wherever libraft takes a configuration, also back at a truncation.
+ */
+#define ENGINE_SIDE_LETTER 'a'
+static inline bool engine_is_joint(const struct raft_configuration *config)
+{
+    return config->n > 0 && config->servers[0].address[0] >= ENGINE_SIDE_LETTER;
+}
+/* Takes the place of raft_step while the configuration in force is joint. */
+MUST_CHECK int engine_joint_step(struct engine *e, struct raft_event *event);
+
 /* engine_heap.c: libraft allocates through base/mem. */
 void engine_heap_use(void);
 /* Returns how many blocks libraft holds, over all engines of the process. */
@@ -61,7 +74,7 @@ uint64_t engine_heap_blocks(void);
 /* engine_config.c */
 /* Checks for 1 to ENGINE_MEMBERS_MAX members with distinct nonzero ids and at least one voter. */
 bool engine_config_is_valid(const struct engine_config *config);
-/* Returns true if `to` differs from `from` in one member and keeps the order of the others. */
+/* Returns true if `to` may follow `from` (engine_change), and keeps the order of the members. */
 bool engine_config_is_one_change(const struct engine_config *from, const struct engine_config *to);
 /* The caller must free `out` with raft_configuration_close or hand it to libraft. */
 void engine_config_to_raft(const struct engine_config *config, struct raft_configuration *out);

@@ -124,6 +124,9 @@ int engine_step(struct engine *e, struct raft_event *event)
 {
     e->update = (struct raft_update){0};
     event->time = e->now_ms;
+    if (engine_is_joint(&e->raft.configuration)) {
+        return engine_joint_step(e, event);
+    }
     return raft_step(&e->raft, event, &e->update);
 }
 

@@ -75,11 +75,28 @@ static enum members_step remove_at(struct change *c, unsigned at)
 
 /* ---- the kinds of steps; each returns DONE if it has nothing to do --------------------------- */
 
+/* A joint configuration always ends with its new set, whatever is wished by now. */
+static enum members_step leave_joint(struct change *c)
+{
+    if (!engine_config_is_joint(c->now)) {
+        return MEMBERS_DONE;
+    }
+    for (unsigned i = 0; i < c->now->count; i++) {
+        if (c->conditions[i] == MEMBER_LEADING && c->now->members[i].side == ENGINE_OUTGOING) {
+            return MEMBERS_HAND_OVER;
+        }
+    }
+    engine_config_without(c->now, ENGINE_OUTGOING, c->next);
+    return MEMBERS_CHANGE;
+}
+
+/* A host with under half of an odd number of voters has no majority of one fewer (MOVE-16). */
 static enum members_step remove_spare(struct change *c)
 {
+    bool may_shrink = c->voters > 2 && (c->wish->way == MEMBERS_ONE_BY_ONE || c->voters % 2 == 1);
     for (unsigned i = 0; i < c->now->count; i++) {
         const struct engine_member *m = &c->now->members[i];
-        if (!is_wished(c, i) && (!m->is_voter || (c->voters > 2 && is_dead(c->wish, m->id)))) {
+        if (!is_wished(c, i) && (!m->is_voter || (may_shrink && is_dead(c->wish, m->id)))) {
             return remove_at(c, i);
         }
     }
@@ -102,6 +119,39 @@ static enum members_step add_missing(struct change *c)
         }
     }
     return MEMBERS_DONE;
+}
+
+/* A single difference needs no joint configuration, and a sole voter has nothing to lose. */
+static enum members_step enter_joint(struct change *c)
+{
+    if (c->wish->way == MEMBERS_ONE_BY_ONE || c->voters == 1) {
+        return MEMBERS_DONE;
+    }
+    struct engine_config joint = *c->now;
+    uint64_t answers[ENGINE_MEMBERS_MAX] = {0};
+    unsigned differences = 0;
+    bool have_caught_up = true;
+    for (unsigned i = 0; i < joint.count; i++) {
+        struct engine_member *m = &joint.members[i];
+        answers[i] = c->conditions[i] != MEMBER_SILENT;
+        if (m->is_voter != should_vote(c, i)) {
+            differences++;
+            have_caught_up = have_caught_up && (m->is_voter || c->conditions[i] == MEMBER_CURRENT);
+            m->side = m->is_voter ? ENGINE_OUTGOING : ENGINE_INCOMING;
+            m->is_voter = true;
+        }
+    }
+    if (differences > 0 && (c->wish->way == MEMBERS_NOT_YET || c->wish->voters == 1)) {
+        return MEMBERS_WAIT;
+    }
+    if (differences <= 1) {
+        return MEMBERS_DONE;
+    }
+    if (!have_caught_up || engine_config_agreed(&joint, answers) == 0) {
+        return MEMBERS_WAIT;
+    }
+    *c->next = joint;
+    return MEMBERS_CHANGE;
 }
 
 /*
@@ -168,7 +218,7 @@ enum members_step members_next(const struct engine_config *now,
                                struct engine_config *out_next)
 {
     static enum members_step (*const steps[])(
-        struct change *) = {remove_spare, add_missing, promote, demote};
+        struct change *) = {leave_joint, remove_spare, add_missing, enter_joint, promote, demote};
     if (!is_valid_wish(wish) || now->count == 0) {
         return MEMBERS_BLOCKED;
     }

@@ -4,17 +4,28 @@
  * Each step changes one member: unwanted learners and the replicas of rebuilt nodes are removed,
  * new replicas are added as learners and promoted once they have caught up, and only then do other
  * voters lose their vote (MOVE-9). No step goes from two voters to one (MOVE-6, G4).
+ *
+ * Where members fail together, the sets of voters on that way are worse than those at its ends. All
+ * votes then move at once, through a joint configuration (MOVE-17).
  */
 #ifndef CONSENSUS_MEMBERS_H
 #define CONSENSUS_MEMBERS_H
 
 #include "consensus/engine.h"
 
+/* Votes move in one of these ways. */
+enum members_way {
+    MEMBERS_ONE_BY_ONE,
+    MEMBERS_AT_ONCE,
+    MEMBERS_NOT_YET, /* They are to move at once, but the wish lacks a voter. */
+};
+
 /* The ids belong to different nodes. The first `voters` of them are to vote, the rest to learn. */
 struct members_wish {
     unsigned count;
     unsigned voters;
     uint64_t ids[ENGINE_MEMBERS_MAX];
+    enum members_way way;
 };
 
 enum member_condition {
@@ -26,7 +37,7 @@ enum member_condition {
 
 enum members_step {
     MEMBERS_DONE,      /* The members and their roles are as desired. */
-    MEMBERS_CHANGE,    /* *out_next differs from `now` in one member. */
+    MEMBERS_CHANGE,    /* *out_next is the next configuration. */
     MEMBERS_WAIT,      /* A learner has not caught up yet, or too many voters are silent. */
     MEMBERS_HAND_OVER, /* The leader is the next to lose its vote, so another must lead (MOVE-7). */
     MEMBERS_BLOCKED,   /* No safe step leads to the desired members. */

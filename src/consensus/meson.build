@@ -8,6 +8,7 @@ consensus_lib = static_library(
         'engine_config.c',
         'engine_guards.c',
         'engine_heap.c',
+        'engine_joint.c',
         'engine_message.c',
         'engine_receive.c',
         'engine_step.c',

@@ -194,7 +194,7 @@ bool read_index_is_proof(const struct read_index_group *g, uint64_t sender)
     uint64_t self = replica_id(g->replica);
     unsigned agreeing = engine_config_is_voter(&config, self) ? 1 : 0;
     agreeing += sender != self && engine_config_is_voter(&config, sender) ? 1 : 0;
-    return agreeing > engine_config_voters(&config) / 2;
+    return agreeing > engine_config_voters(&config) / 2 && !engine_config_is_joint(&config);
 }
 
 /*

@@ -180,6 +180,9 @@ static unsigned count_newer(const struct round_group *g,
 /* Returns how many answers from other voters complete a majority. */
 static unsigned count_needed(const struct round_group *g, const struct engine_config *config)
 {
+    if (engine_config_is_joint(config)) {
+        return config->count; /* It depends on who answers. */
+    }
     unsigned selves = engine_config_is_voter(config, replica_id(g->replica)) ? 1 : 0;
     return engine_config_voters(config) / 2 + 1 - selves;
 }
@@ -353,21 +356,11 @@ static uint64_t quorum_round(const struct round_group *g)
     struct engine_config config;
     replica_config(g->replica, &config);
     uint64_t rounds[ENGINE_MEMBERS_MAX];
-    unsigned voters = 0;
     for (unsigned i = 0; i < config.count; i++) {
-        if (!config.members[i].is_voter) {
-            continue;
-        }
         bool is_self = config.members[i].id == replica_id(g->replica);
-        uint64_t round = is_self ? UINT64_MAX : answered(g, config.members[i].id);
-        unsigned at = voters++;
-        while (at > 0 && rounds[at - 1] < round) {
-            rounds[at] = rounds[at - 1];
-            at--;
-        }
-        rounds[at] = round;
+        rounds[i] = is_self ? UINT64_MAX : answered(g, config.members[i].id);
     }
-    return voters > 0 ? rounds[voters / 2] : 0;
+    return engine_config_agreed(&config, rounds);
 }
 
 static void take_answer(struct read_rounds *r,

@@ -62,7 +62,7 @@ static bool may_report(struct replica *r)
 {
     struct early_commit *e = &r->early;
     struct engine_config config;
-    if (!replica_settled_config(r, &config) ||
+    if (!replica_settled_config(r, &config) || engine_config_is_joint(&config) ||
         engine_config_voters(&config) > EARLY_FOLLOWERS_MAX + 1 ||
         !engine_config_is_voter(&config, r->options.id)) {
         return false;

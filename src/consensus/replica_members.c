@@ -62,6 +62,19 @@ bool replica_settled_config(const struct replica *r, struct engine_config *out_c
            out_config->index == r->change_points[r->change_point_count - 1].config.index;
 }
 
+/* The wish may have changed since a joint configuration began, so its new set has the heirs. */
+static struct members_wish new_voters(const struct engine_config *joint)
+{
+    struct members_wish set = {0};
+    for (unsigned i = 0; i < joint->count; i++) {
+        if (joint->members[i].is_voter && joint->members[i].side != ENGINE_OUTGOING) {
+            set.ids[set.count++] = joint->members[i].id;
+        }
+    }
+    set.voters = set.count;
+    return set;
+}
+
 static void hand_over(struct replica *r, const struct members_wish *wish)
 {
     uint64_t again_ms =
@@ -90,7 +103,8 @@ enum members_step replica_set_members(struct replica *r, const struct members_wi
     struct engine_config next = {0};
     enum members_step step = members_next(&now, wish, condition_of, r, &next);
     if (step == MEMBERS_HAND_OVER) {
-        hand_over(r, wish);
+        struct members_wish heirs = engine_config_is_joint(&now) ? new_voters(&now) : *wish;
+        hand_over(r, &heirs);
     } else if (step == MEMBERS_CHANGE) {
         uint64_t index = 0;
         enum status s = engine_change(r->engine, replica_now_ms(r), &next, &index);

@@ -159,6 +159,7 @@ struct node_group {
 struct node_member {
     uint64_t id;
     bool is_voter;
+    enum engine_side side;
     uint64_t match; /* the index up to which it has acknowledged the leader's log */
 };
 

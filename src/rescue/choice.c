@@ -48,7 +48,9 @@ bool choice_next(const struct choice *c, struct slot_range *inout_slots)
     return end > first;
 }
 
-struct quorum choice_quorum(const struct choice *c, const struct node_copy *copy)
+static struct quorum quorum_without(const struct choice *c,
+                                    const struct node_copy *copy,
+                                    enum engine_side side)
 {
     struct quorum q = {0};
     for (unsigned m = 0; m < copy->base.config.count; m++) {
@@ -57,11 +59,19 @@ struct quorum choice_quorum(const struct choice *c, const struct node_copy *copy
         for (size_t i = 0; i < c->copy_count && !survives; i++) {
             survives = c->copies[i].group == copy->group && c->copies[i].replica_id == member->id;
         }
-        if (member->is_voter) {
+        if (member->is_voter && member->side != side) {
             q.voters++;
             q.surviving += survives ? 1 : 0;
             q.is_voter = q.is_voter || member->id == copy->replica_id;
         }
     }
     return q;
+}
+
+/* Either set of a joint configuration may have gone on alone, so the one that is worse off counts.
+ */
+struct quorum choice_quorum(const struct choice *c, const struct node_copy *copy)
+{
+    struct quorum old_set = quorum_without(c, copy, ENGINE_INCOMING);
+    return quorum_needed_survivors(old_set) ? quorum_without(c, copy, ENGINE_OUTGOING) : old_set;
 }

@@ -194,17 +194,8 @@ void receiving_offered(struct snapshots *s, const struct snapshot_message *m)
 
 static bool is_same_base(const struct replica_base *a, const struct replica_base *b)
 {
-    if (a->index != b->index || a->term != b->term || a->config.index != b->config.index ||
-        a->config.count != b->config.count) {
-        return false;
-    }
-    for (unsigned i = 0; i < a->config.count; i++) {
-        if (a->config.members[i].id != b->config.members[i].id ||
-            a->config.members[i].is_voter != b->config.members[i].is_voter) {
-            return false;
-        }
-    }
-    return true;
+    return a->index == b->index && a->term == b->term && a->config.index == b->config.index &&
+           engine_config_is_same(&a->config, &b->config);
 }
 
 /* Returns true if the group row describes the state that was offered. */

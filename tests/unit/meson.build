@@ -38,6 +38,7 @@ unit_tests = {
     'consensus': [
         'engine',
         'engine_guards',
+        'engine_joint',
         'engine_random',
         'engine_scripts',
         'members',

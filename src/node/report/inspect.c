@@ -106,6 +106,7 @@ unsigned node_group_members(const struct node *node,
         out_members[i] = (struct node_member){
             .id = config.members[i].id,
             .is_voter = config.members[i].is_voter,
+            .side = config.members[i].side,
             .match = replica_match(r, config.members[i].id),
         };
     }

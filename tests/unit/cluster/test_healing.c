@@ -183,7 +183,7 @@ static void world_start(struct world *w, uint64_t seed)
             (struct group){.world = w, .config = {.index = 1, .count = w->map->groups[g].count}};
         for (unsigned i = 0; i < group->config.count; i++) {
             group->config.members[i] =
-                (struct engine_member){w->map->groups[g].replicas[i].node, 1};
+                (struct engine_member){.id = w->map->groups[g].replicas[i].node, .is_voter = true};
         }
     }
 }

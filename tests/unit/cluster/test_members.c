@@ -123,7 +123,10 @@ static const struct map_group moving = {
 /* MOVE-9 */
 TEST(no_voter_gives_way_to_a_node_that_was_not_heard)
 {
-    struct engine_config now = {9, 3, {{1, true}, {2, true}, {3, true}}};
+    struct engine_config now = {
+        9,
+        3,
+        {{1, .is_voter = true}, {2, .is_voter = true}, {3, .is_voter = true}}};
     struct node_fact facts[] = {heard(0), heard(0), heard(0), unheard};
     struct members_wish wish;
     CHECK(!node_members_wished(&now, &moving, three, facts, &wish));
@@ -143,12 +146,17 @@ static enum member_condition condition_of(void *ctx, uint64_t id)
 
 TEST(a_copy_counts_once_it_has_caught_up)
 {
-    struct engine_config now = {9, 4, {{1, true}, {2, true}, {3, true}, {4, true}}};
+    struct engine_config now = {9,
+                                4,
+                                {{1, .is_voter = true},
+                                 {2, .is_voter = true},
+                                 {3, .is_voter = true},
+                                 {4, .is_voter = true}}};
     struct map_group row = moving;
     enum member_condition condition = MEMBER_CURRENT;
     node_members_observe(&now, condition_of, &condition, &row);
     CHECK_EQ(row.replicas[3].role, MAP_NONE); /* That member is an earlier replica. */
-    now.members[3] = (struct engine_member){PLACED(4), false};
+    now.members[3] = (struct engine_member){PLACED(4), .is_voter = false};
     static const enum member_condition course[] = {MEMBER_BEHIND, MEMBER_CURRENT, MEMBER_SILENT};
     for (unsigned i = 0; i < 3; i++) {
         condition = course[i];
@@ -161,7 +169,12 @@ TEST(a_copy_counts_once_it_has_caught_up)
 
 TEST(a_replica_leaves_the_map_after_its_group)
 {
-    struct engine_config now = {9, 4, {{1, true}, {2, true}, {PLACED(4), true}, {3, true}}};
+    struct engine_config now = {9,
+                                4,
+                                {{1, .is_voter = true},
+                                 {2, .is_voter = true},
+                                 {PLACED(4), .is_voter = true},
+                                 {3, .is_voter = true}}};
     struct map_group row = moving;
     enum member_condition condition = MEMBER_SILENT;
     row.replicas[2].wish = MAP_NONE;

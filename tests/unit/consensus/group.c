@@ -118,12 +118,7 @@ static void check_match(struct group_member *leader)
 
 static bool same_config(const struct engine_config *a, const struct engine_config *b)
 {
-    bool is_same = a->count == b->count && a->index == b->index;
-    for (unsigned i = 0; is_same && i < a->count; i++) {
-        is_same = a->members[i].id == b->members[i].id &&
-                  a->members[i].is_voter == b->members[i].is_voter;
-    }
-    return is_same;
+    return a->index == b->index && engine_config_is_same(a, b);
 }
 
 /* The newest configuration at or below index that m's log or snapshot holds; index 0: none. */

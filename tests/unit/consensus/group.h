@@ -174,6 +174,7 @@ enum group_role {
     GROUP_VOTER,
 };
 enum status group_change(struct group *g, uint64_t id, uint64_t subject, enum group_role role);
+enum status group_configure(struct group *g, uint64_t id, const struct engine_config *config);
 enum status group_transfer(struct group *g, uint64_t id, uint64_t target);
 
 /* 0: the member has no such entry. */

@@ -152,11 +152,16 @@ enum status group_change(struct group *g, uint64_t id, uint64_t subject, enum gr
         }
     } else if (role != GROUP_OUT) {
         config.count = at == config.count ? at + 1 : config.count;
-        config.members[at].id = subject;
-        config.members[at].is_voter = role == GROUP_VOTER;
+        config.members[at] = (struct engine_member){.id = subject, .is_voter = role == GROUP_VOTER};
     }
+    return group_configure(g, id, &config);
+}
+
+enum status group_configure(struct group *g, uint64_t id, const struct engine_config *config)
+{
+    struct group_member *m = group_at(g, id);
     uint64_t index = 0;
-    enum status s = engine_change(m->engine, g->now_ms, &config, &index);
+    enum status s = engine_change(m->engine, g->now_ms, config, &index);
     after_step(m);
     return s;
 }

@@ -242,7 +242,9 @@ TEST(an_install_during_an_install_leaks_nothing)
     m.install.last_index = 30;
     m.install.last_term = 2;
     m.install.config =
-        (struct engine_config){.index = 7, .count = 2, .members = {{1, true}, {2, true}}};
+        (struct engine_config){.index = 7,
+                               .count = 2,
+                               .members = {{1, .is_voter = true}, {2, .is_voter = true}}};
     CHECK_EQ(group_inject(&g, 1, &m), STATUS_OK);
     CHECK(group_at(&g, 1)->is_installing);
     CHECK_EQ(group_at(&g, 1)->install.config.index, 7u);
@@ -264,7 +266,7 @@ TEST(configuration_bytes)
     struct engine_config config = {
         .index = 9,
         .count = 2,
-        .members = {{0x0102030405060708u, true}, {5, false}},
+        .members = {{0x0102030405060708u, .is_voter = true}, {5, .is_voter = false}},
     };
     struct buf out;
     buf_init(&out, 100);
@@ -509,7 +511,9 @@ static void persist_during_install(struct group *g)
     m.install.last_index = 30;
     m.install.last_term = 2;
     m.install.config =
-        (struct engine_config){.index = 7, .count = 2, .members = {{1, true}, {2, true}}};
+        (struct engine_config){.index = 7,
+                               .count = 2,
+                               .members = {{1, .is_voter = true}, {2, .is_voter = true}}};
     ensure(group_inject(g, 1, &m) == STATUS_OK);
     ensure(engine_persisted(engine_of(g, 1), g->now_ms, 2) == STATUS_OK);
 }

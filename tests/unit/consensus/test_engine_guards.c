@@ -44,7 +44,10 @@ static void change_init(struct change *c, uint64_t term, uint64_t stand_by)
 {
     struct engine_config config = {
         .count = stand_by > 0 ? 4 : 3,
-        .members = {{1, true}, {2, true}, {3, true}, {stand_by, false}},
+        .members = {{1, .is_voter = true},
+                    {2, .is_voter = true},
+                    {3, .is_voter = true},
+                    {stand_by, .is_voter = false}},
     };
     struct buf out;
     buf_init(&out, GROUP_PAYLOAD_BYTES);

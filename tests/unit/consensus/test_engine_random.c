@@ -48,6 +48,7 @@ static struct {
     uint64_t installs;
     uint64_t overwritten;
     uint64_t changes;
+    uint64_t joint_steps;
     uint64_t transfers;
     uint64_t restores;
 } total;
@@ -159,6 +160,22 @@ static void act_cut(struct world *w)
     }
 }
 
+/* Enters a joint configuration with any new set, or sometimes leaves the one in force. */
+static void change_jointly(struct world *w, uint64_t leader, struct engine_config config)
+{
+    bool was_joint = engine_config_is_joint(&config);
+    engine_config_without(&config, ENGINE_OUTGOING, &config);
+    for (struct engine_member *m = config.members; m < config.members + config.count; m++) {
+        if (!was_joint && prng_chance(&w->prng, m->is_voter ? 400 : 800)) {
+            m->side = m->is_voter ? ENGINE_OUTGOING : ENGINE_INCOMING;
+            m->is_voter = true;
+        }
+    }
+    if (!was_joint || prng_chance(&w->prng, 500)) {
+        total.joint_steps += group_configure(&w->group, leader, &config) == STATUS_OK;
+    }
+}
+
 static void act_change(struct world *w)
 {
     struct group *g = &w->group;
@@ -169,6 +186,10 @@ static void act_change(struct world *w)
     struct engine *e = group_at(g, leader)->engine;
     struct engine_config config;
     engine_config(e, &config);
+    if (engine_config_is_joint(&config) || (w->seed % 2 == 0 && prng_chance(&w->prng, 400))) {
+        change_jointly(w, leader, config);
+        return;
+    }
     uint64_t subject = prng_between(&w->prng, 1, g->count);
     enum group_role from = GROUP_OUT;
     for (unsigned i = 0; i < config.count; i++) {
@@ -506,6 +527,7 @@ TEST(raft_keeps_its_promises_under_faults)
     CHECK(total.installs > SEED_COUNT / 2);
     CHECK(total.overwritten > SEED_COUNT / 2);
     CHECK(total.changes > SEED_COUNT);
+    CHECK(total.joint_steps > SEED_COUNT / 2);
     CHECK(total.transfers > SEED_COUNT);
     CHECK(total.restores > SEED_COUNT / 2);
 }

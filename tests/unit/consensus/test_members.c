@@ -92,6 +92,31 @@ TEST(a_replaced_replica)
     CHECK_EQ(step_to(&now, wished, 3, NULL, &next), MEMBERS_DONE);
 }
 
+/* MOVE-16: nodes 4 and 5 are one host. Without both, 1 and 2 on another would be a majority. */
+TEST(a_second_rebuilt_voter_stays_until_all_votes_move_at_once)
+{
+    const uint64_t old[] = {1, 2, 3, 4, 5};
+    const uint64_t wished[] = {1, 2, 3, ID(4, 1), ID(5, 1)};
+    uint64_t behind[] = {ID(5, 1), 0};
+    struct members_wish wish = wish_of(wished, 5, 5);
+    wish.way = MEMBERS_AT_ONCE;
+    struct engine_config now = config_of(old, 5, 5);
+    struct engine_config next = {0};
+    while (members_next(&now, &wish, condition_of, behind, &next) == MEMBERS_CHANGE) {
+        now = next;
+        CHECK_EQ(voters_of(&now), 4);
+    }
+    wish.way = MEMBERS_NOT_YET;
+    CHECK_EQ(members_next(&now, &wish, condition_of, NULL, &next), MEMBERS_WAIT);
+    wish.way = MEMBERS_AT_ONCE;
+    for (unsigned i = 0; i < 3; i++) {
+        CHECK_EQ(members_next(&now, &wish, condition_of, NULL, &next), MEMBERS_CHANGE);
+        CHECK_EQ(engine_config_is_joint(&next), i == 0);
+        now = next;
+    }
+    check_is(&now, wished, 5);
+}
+
 /* However often nodes are rebuilt, the live voters remain a majority. */
 TEST(a_node_that_begins_anew_again_and_again)
 {

@@ -320,6 +320,16 @@ TEST(question_confirms_the_term)
     }
 }
 
+TEST(two_of_three_prove_nothing_in_a_joint_configuration)
+{
+    struct index_world w;
+    world_start(&w, SELF);
+    w.replicas[0].config.members[1].side = ENGINE_OUTGOING;
+    w.replicas[0].config.members[2].side = ENGINE_INCOMING;
+    CHECK(!read_index_is_proof(&w.replicas[0].questions, 2));
+    world_stop(&w);
+}
+
 /* A learner's request proves nothing, so it waits for a read round that is sent after it. */
 TEST(learner_waits_for_a_round)
 {

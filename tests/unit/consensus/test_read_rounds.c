@@ -326,6 +326,24 @@ TEST(reset_forgets_everything)
     world_stop(&w);
 }
 
+TEST(a_joint_configuration_needs_both_majorities)
+{
+    struct rounds_world w;
+    world_start(&w);
+    struct engine_config *config = &w.replicas[0].config;
+    *config = voters(5);
+    config->members[1].side = config->members[2].side = ENGINE_OUTGOING;
+    config->members[3].side = config->members[4].side = ENGINE_INCOMING;
+    uint64_t round = ask(&w, 0);
+    read_rounds_flush(w.rounds);
+    answer(&w, 2, 0, round);
+    answer(&w, 3, 0, round);
+    CHECK_EQ(confirmed(&w, 0), 0u);
+    answer(&w, 5, 0, round);
+    CHECK_EQ(confirmed(&w, 0), round);
+    world_stop(&w);
+}
+
 /* READ-1: the voters of the configuration in force when the answers are counted. */
 TEST(configuration_in_force_counts)
 {

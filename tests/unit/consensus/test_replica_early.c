@@ -118,6 +118,20 @@ TEST(nothing_is_reported_during_a_change_or_to_a_learner)
     world_destroy(w);
 }
 
+TEST(nothing_is_reported_in_a_joint_configuration)
+{
+    begin(3);
+    struct engine_config config;
+    uint64_t index = 0;
+    struct replica *r = leader->replica;
+    replica_config(r, &config);
+    config.members[writer->number - 1].side = ENGINE_OUTGOING;
+    replica_settle(r, engine_change(r->engine, replica_now_ms(r), &config, &index));
+    world_calm(w);
+    CHECK(index > 0 && !commits_early("a"));
+    world_destroy(w);
+}
+
 /* Both have an entry of an earlier term. A third replica with a later one could still replace it.
  */
 TEST(an_inherited_entry_needs_one_of_the_new_term)

@@ -120,7 +120,7 @@ static enum status replay_history(struct node *n, size_t from, size_t end)
         if (record.kind == LOG_KIND_GROUP || record.kind == LOG_KIND_BEGIN) {
             group_record_encode(&g, &payload);
         } else if (record.kind == LOG_KIND_CHANGE) {
-            engine_config_encode(&(struct engine_config){1, 1, {{2, true}}}, &payload);
+            engine_config_encode(&(struct engine_config){1, 1, {{2, .is_voter = true}}}, &payload);
         } else {
             buf_printf(&payload, "of %u", (unsigned)placed);
         }

@@ -14,7 +14,9 @@ static const struct state_row some_row = {
         {
             .index = INDEX,
             .term = 9,
-            .config = {.index = CONFIG_INDEX, .count = 2, .members = {{0x10001, true}, {2, false}}},
+            .config = {.index = CONFIG_INDEX,
+                       .count = 2,
+                       .members = {{0x10001, .is_voter = true}, {2, .is_voter = false}}},
         },
     .time_ms = 0x1122334455667788,
     .operations = 0x0a0b,

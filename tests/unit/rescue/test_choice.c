@@ -60,13 +60,18 @@ TEST(only_distinct_voters_of_the_group_count)
         {.group = 2, .replica_id = 2},
         {.group = 1, .replica_id = 3},
     };
-    copies[0].base.config =
-        (struct engine_config){.count = 4,
-                               .members = {{1, true}, {2, true}, {3, true}, {4, false}}};
+    copies[0].base.config = (struct engine_config){.count = 4,
+                                                   .members = {{1, .is_voter = true},
+                                                               {2, .is_voter = true},
+                                                               {3, .is_voter = true},
+                                                               {4, .is_voter = false}}};
     choice_make(&choice, copies, 4);
     struct quorum q = choice_quorum(&choice, &copies[0]);
     CHECK(q.voters == 3 && q.surviving == 1 && !q.is_voter && !quorum_needed_survivors(q));
     choice_make(&choice, copies, 5);
     CHECK(quorum_needed_survivors(choice_quorum(&choice, &copies[0])));
+    copies[0].base.config.members[2].side = ENGINE_OUTGOING;
+    copies[0].base.config.members[3] = (struct engine_member){9, true, ENGINE_INCOMING};
+    CHECK(!quorum_needed_survivors(choice_quorum(&choice, &copies[0])));
     CHECK(quorum_needed_survivors((struct quorum){.voters = 2, .surviving = 1}));
 }

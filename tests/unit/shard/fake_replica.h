@@ -176,7 +176,9 @@ static inline struct replica_base base_at(uint64_t index)
     return (struct replica_base){
         .index = index,
         .term = index > 0 ? 1 : 0,
-        .config = {.index = index > 0 ? 1 : 0, .count = index > 0 ? 1 : 0, .members = {{1, true}}},
+        .config = {.index = index > 0 ? 1 : 0,
+                   .count = index > 0 ? 1 : 0,
+                   .members = {{1, .is_voter = true}}},
     };
 }
 

@@ -226,9 +226,9 @@ static inline struct replica_base base_at(uint64_t index)
             {
                 .index = 1,
                 .count = 3,
-                .members = {{replica_id_of(1, 0), true},
-                            {replica_id_of(2, 0), true},
-                            {replica_id_of(3, 0), true}},
+                .members = {{replica_id_of(1, 0), .is_voter = true},
+                            {replica_id_of(2, 0), .is_voter = true},
+                            {replica_id_of(3, 0), .is_voter = true}},
             },
     };
 }
