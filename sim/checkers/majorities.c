@@ -66,11 +66,12 @@ static void see_map(struct majorities *m, const struct map *map)
     }
 }
 
-static uint64_t voters_of(const struct replica *r)
+static uint64_t voters_without(const struct replica *r, enum engine_side side)
 {
     struct engine_config config;
     uint64_t voters = 0;
     replica_config(r, &config);
+    engine_config_without(&config, side, &config);
     for (unsigned i = 0; i < config.count; i++) {
         voters |= (uint64_t)config.members[i].is_voter << replica_node(config.members[i].id);
     }
@@ -136,17 +137,25 @@ void majorities_turned(struct majorities *m, const struct sim_env *e)
     uint32_t groups = node_group_count(e->node);
     if (groups > 0) {
         see_map(m, node_map(e->node));
+        if (!m->has_served && e->node->cluster.has_started_groups && !e->node->server.is_founding) {
+            m->has_served = true;
+            memset(m->voters, 0, sizeof m->voters);
+        }
     }
     for (uint32_t g = 0; g < groups; g++) {
         const struct replica *r = e->node->groups[g].replica;
         uint64_t before = m->voters[e->index][g];
-        uint64_t voters = r != NULL && replica_is_leader(r) ? voters_of(r) : 0;
+        uint64_t voters =
+            r != NULL && replica_is_leader(r) ? voters_without(r, ENGINE_OUTGOING) : 0;
         m->voters[e->index][g] = voters;
         if (voters == 0 || voters == before) {
             continue;
         }
         trace_voters(m, e, g);
-        judge(m, e->world, g, voters);
+        if (m->has_served) {
+            judge(m, e->world, g, voters_without(r, ENGINE_INCOMING));
+            judge(m, e->world, g, voters);
+        }
         if (before != 0) {
             note_change(m, e->network, before ^ voters);
         }

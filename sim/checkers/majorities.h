@@ -22,6 +22,7 @@ struct majorities {
     /* Fewer than three have been members since the cluster was last at rest. */
     bool are_few[FAILURE_DOMAIN_COUNT];
     /* private */
+    bool has_served; /* Some node has admitted clients. The promise begins then (MOVE-18). */
     uint32_t epoch;
     unsigned domains[FAILURE_DOMAIN_COUNT][ROSTER_NUMBERS_MAX + 1]; /* by node number */
     uint64_t voters[SIM_NODES_MAX][SIM_GROUPS_MAX]; /* by leader; a bit for each node number */

@@ -26,6 +26,7 @@ static void members_due(struct env_timer *timer)
         cluster_update_members(c);
         cluster_split_tick(c);
         cluster_keeper_tick(c);
+        cluster_founding_update(c);
         cluster_outages_tick(c);
         cluster_reachability_tick(c);
         cluster_service_update(c);
@@ -181,6 +182,7 @@ void cluster_start(struct cluster *c)
 {
     ensure(c->groups != NULL && c->router != NULL && c->txn != NULL && c->pubsub != NULL);
     cluster_time_start(c);
+    cluster_founding_update(c);
     if (bootstrap_is_formed(&c->bootstrap)) {
         start_groups(c);
     } else {

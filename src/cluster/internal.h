@@ -175,6 +175,8 @@ bool cluster_map_is_stale(struct cluster *c);
 void cluster_keeper_init(struct cluster *c);
 /* Call this every NODE_MEMBERS_MS. */
 void cluster_keeper_tick(struct cluster *c);
+/* Holds clients back while a new cluster spreads its votes, or lets them go (MOVE-18). */
+void cluster_founding_update(struct cluster *c);
 /* Proposes to admit a node. The request may get lost, so the node repeats it. */
 void cluster_keeper_apply(struct cluster *c, const struct map_profile *profile);
 MUST_CHECK enum status cluster_keeper_receive(struct cluster *c, uint32_t from, struct bytes roles);

@@ -106,6 +106,9 @@ enum members_step replica_set_members(struct replica *r, const struct members_wi
         struct members_wish heirs = engine_config_is_joint(&now) ? new_voters(&now) : *wish;
         hand_over(r, &heirs);
     } else if (step == MEMBERS_CHANGE) {
+        if (engine_config_is_joint(&next)) {
+            reached("consensus: several votes move at once");
+        }
         uint64_t index = 0;
         enum status s = engine_change(r->engine, replica_now_ms(r), &next, &index);
         ensure(s != STATUS_INVALID); /* members_next only makes changes that the engine accepts. */

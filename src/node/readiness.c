@@ -31,6 +31,9 @@ const char *node_why_not_ready(const struct node *node)
     if (cluster_is_cut_off(&node->cluster)) {
         return "the node reaches no majority";
     }
+    if (node->server.is_founding) {
+        return "the new cluster is spreading its votes";
+    }
     if (node->env->time.is_unknown) {
         return "the node cannot confirm the time";
     }

@@ -90,11 +90,7 @@ void balance_move(struct balance *b, uint32_t group, uint32_t from, uint32_t to)
 
 void balance_drop(struct balance *b, uint32_t group, uint32_t node)
 {
-    struct seats *seats = &b->seats[group];
-    uint32_t last = seats->nodes[--seats->count];
-    if (last != node) {
-        seats_replace(seats, node, last);
-    }
+    seats_remove(&b->seats[group], node);
     uncount_seat(b, group, node);
 }
 

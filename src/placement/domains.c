@@ -2,29 +2,35 @@
 
 #include <math.h>
 
+#include "placement/majorities.h"
 #include "placement/space.h"
 
 /* So many halvings find a share to the precision of a double. */
 #define BISECTIONS 80u
 
-static bool is_shared(const char *a, const char *b)
+bool domains_are_same(const struct map *map, enum domain_level level, uint32_t a, uint32_t b)
 {
-    return a[0] != '\0' && strcmp(a, b) == 0;
+    const struct map_profile *one = &map_node(map, a)->profile;
+    const struct map_profile *other = &map_node(map, b)->profile;
+    ensure(level != DOMAIN_NODE);
+    if (a == b || strcmp(one->zone, other->zone) != 0) {
+        return a == b;
+    }
+    return (level == DOMAIN_ZONE && one->zone[0] != '\0') ||
+           (one->host[0] != '\0' && strcmp(one->host, other->host) == 0);
 }
 
 void domains_init(struct domains *d, const struct map *map)
 {
-    *d = (struct domains){.map = map};
+    *d = (struct domains){.map = map, .guards = majorities_guards(map)};
     space_parts(map, d->space);
     for (uint32_t n = 1; n <= map->node_count; n++) {
-        const struct map_profile *own = &map_node(map, n)->profile;
         uint32_t zone = n;
         uint32_t host = n;
         for (uint32_t m = 1; m < n && host == n; m++) {
-            const struct map_profile *other = &map_node(map, m)->profile;
-            if (strcmp(own->zone, other->zone) == 0) {
-                host = is_shared(own->host, other->host) ? m : n;
-                zone = own->zone[0] != '\0' || host == m ? d->of[DOMAIN_ZONE][m] : zone;
+            if (domains_are_same(map, DOMAIN_ZONE, m, n)) {
+                host = domains_are_same(map, DOMAIN_HOST, m, n) ? m : n;
+                zone = d->of[DOMAIN_ZONE][m];
             }
         }
         d->of[DOMAIN_ZONE][n] = (uint16_t)zone;
@@ -34,6 +40,21 @@ void domains_init(struct domains *d, const struct map *map)
             d->preferred = zone;
         }
     }
+}
+
+bool domains_admit(const struct domains *d,
+                   unsigned guards,
+                   uint32_t node,
+                   const struct seats *seats,
+                   uint32_t most)
+{
+    /* A host lies within its zone, so the widest guarded domain decides. */
+    const uint16_t *of = d->of[(guards & 1u << DOMAIN_ZONE) != 0 ? DOMAIN_ZONE : DOMAIN_HOST];
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < seats->count; i++) {
+        count += of[seats->nodes[i]] == of[node] ? 1 : 0;
+    }
+    return guards == 0 || count < most;
 }
 
 bool domains_lack_preferred(const struct domains *d, const struct seats *seats, uint32_t without)
@@ -74,7 +95,8 @@ static struct seats best_seats(const struct domains *d, uint32_t copies, struct 
         for (uint32_t n = 1; n <= d->map->node_count && least > 0; n++) {
             bool is_liked = (d->of[leaning.level][n] == leaning.domain) == leaning.is_for;
             uint32_t cost = 2 * domains_overlap(d, n, &seats, 0) + !is_liked;
-            if (cost < least && map_is_wanted(map_node(d->map, n)) && !seats_have(&seats, n)) {
+            if (cost < least && map_is_wanted(map_node(d->map, n)) && !seats_have(&seats, n) &&
+                domains_admit(d, domains_guards_for(d, copies), n, &seats, copies / 2)) {
                 best = n;
                 least = cost;
             }

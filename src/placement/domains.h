@@ -26,9 +26,22 @@ struct domains {
     uint16_t of[DOMAIN_LEVEL_COUNT][LIMIT_NODES + 1];
     double space[LIMIT_NODES + 1]; /* at [number], from space_parts */
     uint32_t preferred;            /* the leader zone, if it has a wanted node; else 0 */
+    unsigned guards;               /* from majorities_guards */
 };
 
 void domains_init(struct domains *d, const struct map *map);
+bool domains_are_same(const struct map *map, enum domain_level level, uint32_t a, uint32_t b);
+/* Returns true if the node's guarded domains each have fewer than `most` of the seats. */
+bool domains_admit(const struct domains *d,
+                   unsigned guards,
+                   uint32_t node,
+                   const struct seats *seats,
+                   uint32_t most);
+/* Returns the guards that bind so many copies. None do if some are only to be standbys. */
+static inline unsigned domains_guards_for(const struct domains *d, uint32_t copies)
+{
+    return copies == map_copies(d->map) ? d->guards : 0;
+}
 
 /* A shared zone outweighs any number of shared hosts. */
 static inline uint32_t domains_pair(const struct domains *d, uint32_t a, uint32_t b)
@@ -97,6 +110,14 @@ static inline void seats_replace(struct seats *seats, uint32_t from, uint32_t to
     ensure(seats_have(seats, from) && !seats_have(seats, to));
     for (uint32_t i = 0; i < seats->count; i++) {
         seats->nodes[i] = seats->nodes[i] == from ? (uint16_t)to : seats->nodes[i];
+    }
+}
+
+static inline void seats_remove(struct seats *seats, uint32_t node)
+{
+    uint32_t last = seats->nodes[--seats->count];
+    if (last != node) {
+        seats_replace(seats, node, last);
     }
 }
 

@@ -4,13 +4,14 @@
  *   step      aim                                         when
  *   keep      the copies that exist or are being made     always
  *   fill      enough copies                               always
- *   spread    no shared zone or host that can be avoided  calm
+ *   spread    no shared zone or host that can be avoided  calm, or one of them has a majority
  *   relieve   no node is short of space                   calm
  *   even out  each node has its share                     calm, and a node is off by more than one
  *   cool      no node has much more load than its share   calm, and loads are given
  */
 #include "placement/holders.h"
 
+#include "placement/majorities.h"
 #include "placement/planner.h"
 #include "placement/space.h"
 
@@ -35,6 +36,30 @@ static bool fits(const struct holders *h,
     return space_is_within(map_node(b->map, node), mib, threshold);
 }
 
+/*
+ * A copy that could never vote is not made, so those of a lost host stay where they are (MOVE-16).
+ * A group that depends on one host anyway is repaired wherever it can be.
+ */
+static bool has_place(const struct holders *h,
+                      uint32_t group,
+                      const struct seats *seats,
+                      uint32_t node)
+{
+    uint32_t copies = planner_copies(h->balance.map, group);
+    unsigned guards = domains_guards_for(&h->domains, copies) & ~(unsigned)h->crowded[group];
+    return domains_admit(&h->domains, guards, node, seats, copies / 2);
+}
+
+static bool has_place_instead(const struct holders *h,
+                              uint32_t group,
+                              struct seats seats,
+                              uint32_t from,
+                              uint32_t to)
+{
+    seats_remove(&seats, from);
+    return has_place(h, group, &seats, to);
+}
+
 /* A replica that is leaving must be gone before its node gets another. */
 static bool may_hold(const struct holders *h,
                      uint32_t group,
@@ -56,7 +81,8 @@ static bool may_take(const struct balance *b,
 {
     const struct domains *d = &holders_of(b)->domains;
     return domains_overlap(d, to, seats, from) <= domains_overlap(d, from, seats, from) &&
-           may_hold(holders_of(b), group, seats, to) && fits(holders_of(b), group, to, SPACE_LOW);
+           may_hold(holders_of(b), group, seats, to) && fits(holders_of(b), group, to, SPACE_LOW) &&
+           has_place_instead(holders_of(b), group, *seats, from, to);
 }
 
 /* A copy that is still being made counts as half. */
@@ -90,7 +116,8 @@ static uint32_t best_copy(const struct holders *h, uint32_t group)
         uint32_t cost = domains_overlap(&h->domains, r->node, seats, 0);
         cost = 2 * cost + (r->wish != MAP_VOTER);
         cost = 2 * cost + (r->role == MAP_NONE);
-        if (cost < least && !seats_have(seats, r->node) && is_copy(h, group, r)) {
+        if (cost < least && !seats_have(seats, r->node) && is_copy(h, group, r) &&
+            has_place(h, group, seats, r->node)) {
             best = r->node;
             least = cost;
         }
@@ -120,12 +147,16 @@ static uint32_t best_node(const struct holders *h, uint32_t group)
     const struct seats *seats = &h->balance.seats[group];
     uint32_t copy = best_copy(h, group);
     uint32_t limit = copy != 0 ? domains_overlap(&h->domains, copy, seats, 0) : UINT32_MAX;
+    bool is_repair =
+        copy == 0 ||
+        !domains_admit(&h->domains, h->crowded[group], copy, seats, map_copies(h->balance.map) / 2);
     enum space_threshold threshold =
-        copy == 0 && seats->count < map_copies(h->balance.map) ? SPACE_ALL : SPACE_LOW;
+        is_repair && seats->count < map_copies(h->balance.map) ? SPACE_ALL : SPACE_LOW;
     struct balance_choice choice = {.group = group};
     for (uint32_t n = 1; n <= h->balance.map->node_count && limit > 0; n++) {
         uint32_t overlap = domains_overlap(&h->domains, n, seats, 0);
-        if (overlap < limit && may_hold(h, group, seats, n) && fits(h, group, n, threshold)) {
+        if (overlap < limit && may_hold(h, group, seats, n) && fits(h, group, n, threshold) &&
+            has_place(h, group, seats, n)) {
             balance_offer(&h->balance,
                           &choice,
                           n,
@@ -149,14 +180,15 @@ static void seat(struct holders *h,
     }
 }
 
-/* A group that is crowded is seated anew, which keeps as many of its copies as can stay. */
+/* A group with needless overlap is seated anew, which keeps as many of its copies as can stay. */
 static void spread(struct holders *h)
 {
     const struct map *map = h->balance.map;
     uint32_t least = 0;
     for (uint32_t g = 0; g < map->group_count; g++) {
         least = g <= 1 ? domains_least_overlap(&h->domains, planner_copies(map, g)) : least;
-        if (domains_overlap_within(&h->domains, &h->balance.seats[g]) > least) {
+        if ((h->is_calm || h->crowded[g] != 0) &&
+            domains_overlap_within(&h->domains, &h->balance.seats[g]) > least) {
             balance_unseat(&h->balance, g);
             seat(h, g, best_node);
         }
@@ -207,7 +239,7 @@ static void look_at_nodes(struct holders *h, const struct map *map)
         bool is_up = map_is_wanted(node) && node->health == MAP_UP;
         h->is_able[n] = is_up && !node->is_full;
         h->up_count += is_up ? 1 : 0;
-        if (map_is_wanted(node) && (!is_up || node->profile.client[0] == '\0')) {
+        if (map_is_wanted(node) && (!is_up || !map_has_told(node))) {
             h->is_calm = false;
         }
     }
@@ -233,14 +265,13 @@ void holders_plan(struct holders *h, const struct map *map, const uint64_t *load
     look_at_nodes(h, map);
     look_at_copies(h, map);
     for (uint32_t g = 0; g < map->group_count; g++) {
+        h->crowded[g] = (uint8_t)majorities_crowded(map, h->domains.guards, g);
         seat(h, g, best_copy);
     }
     for (uint32_t g = 0; g < map->group_count; g++) {
         seat(h, g, best_node);
     }
-    if (h->is_calm) {
-        spread(h);
-    }
+    spread(h);
     for (uint32_t n = 1; h->is_calm && n <= map->node_count; n++) {
         if (!space_is_within(map_node(map, n), b->held_mib[n], SPACE_HIGH)) {
             relieve(b, n);

@@ -9,6 +9,7 @@ struct holders {
     struct domains domains;
     uint64_t stored_mib[LIMIT_NODES + 1]; /* the node's complete copies, also those that leave */
     bool is_able[LIMIT_NODES + 1];        /* The node can take a new replica. */
+    uint8_t crowded[LIMIT_GROUPS + 1];    /* at [group], from majorities_crowded */
     uint32_t up_count;                    /* wanted nodes that are up */
     /* All wanted nodes are up and have said where they are, so a move will not be regretted. */
     bool is_calm;

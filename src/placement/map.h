@@ -186,6 +186,12 @@ static inline bool map_has_node(const struct map *map, uint32_t number)
     return number >= 1 && number <= map->node_count && map_node(map, number)->state < MAP_CLOSING;
 }
 
+/* Returns false for a founder whose zone, host and weight are not known yet. */
+static inline bool map_has_told(const struct map_node *node)
+{
+    return node->profile.client[0] != '\0';
+}
+
 /* Returns true if the node is to have replicas: it is a member that has not been away for long. */
 static inline bool map_is_staying(const struct map_node *node)
 {

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "base/mem.h"
+#include "placement/majorities.h"
 #include "placement/planner.h"
 
 /* A number is used again only when there is no fresh one, so that logs stay easy to read. */
@@ -139,6 +140,14 @@ enum status map_undrain(struct map *map, uint32_t number, struct error *error)
     return s;
 }
 
+/* Five voters need five nodes, of which no host or zone has three. */
+static bool is_needed(const struct map *map, uint32_t number)
+{
+    uint32_t copies = map_copies(map);
+    return count_others(map, number) < copies ||
+           (majorities_places(map, number) < copies && majorities_places(map, 0) >= copies);
+}
+
 static enum status refuse_removal(const struct map *map, uint32_t number, struct error *error)
 {
     return error_set(error,
@@ -162,7 +171,7 @@ enum status map_remove(struct map *map, uint32_t number, bool is_forced, struct 
     if (node->state == MAP_REMOVING && !is_forced) {
         return STATUS_OK;
     }
-    bool is_short = count_others(map, number) < map_copies(map);
+    bool is_short = is_needed(map, number);
     s = check_forced(map, number, error);
     if (s == STATUS_OK && is_short && !is_forced && map_has_vote(map, number)) {
         s = refuse_removal(map, number, error);

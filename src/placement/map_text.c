@@ -166,6 +166,9 @@ void map_print(const struct map *map, struct buf *out)
     if (map->copies != 0) {
         buf_printf(out, "copies %" PRIu32 "\n", map->copies);
     }
+    if (map->is_founding) {
+        buf_append_text(out, "founding\n");
+    }
     for (uint32_t g = 0; g < map->group_count; g++) {
         print_group(map, g, out);
     }
@@ -298,6 +301,7 @@ struct map *map_parse(struct bytes text)
     if (words_take_if(&rest, "copies")) {
         map->copies = words_take_number(&rest, MAP_COPIES_DEFAULT, MAP_COPIES_MAX);
     }
+    map->is_founding = words_take_if(&rest, "founding");
     for (uint32_t g = 0; g < map->group_count; g++) {
         take_group(&rest, map, &map->groups[g]);
     }

@@ -3,7 +3,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "placement/domains.h"
+#include "placement/founding.h"
+#include "placement/majorities.h"
 #include "placement/map_edit.h"
 #include "placement/planner.h"
 #include "placement/space.h"
@@ -89,6 +90,23 @@ static const char *purpose_of(const struct domains *d, const struct move *m)
     return "another node has more than its share";
 }
 
+/* An operator who sees nodes that could take a stuck vote is told why they do not. */
+static const char *obstacle_of(const struct domains *d, const struct move *m)
+{
+    struct seats others = majorities_voters(d->map, m->group);
+    seats_remove(&others, m->node);
+    for (uint32_t n = 1; n <= d->map->node_count; n++) {
+        const struct map_node *node = map_node(d->map, n);
+        if (map_is_wanted(node) && node->health == MAP_UP && !seats_have(&others, n) &&
+            !domains_admit(d, d->guards, n, &others, others.count / 2)) {
+            bool is_zone = (d->guards & 1u << DOMAIN_ZONE) != 0 && node->profile.zone[0] != '\0';
+            return is_zone ? "; another zone would get a majority"
+                           : "; another host would get a majority";
+        }
+    }
+    return "";
+}
+
 /* The cause is the replica's own node if that is in trouble, or else another node of its group. */
 static void write_reason(const struct domains *d, struct move *m)
 {
@@ -110,7 +128,12 @@ static void write_reason(const struct domains *d, struct move *m)
         trouble = "has --non-voting";
     }
     if (trouble != NULL) {
-        (void)snprintf(m->reason, sizeof m->reason, "node %" PRIu32 " %s", cause, trouble);
+        (void)snprintf(m->reason,
+                       sizeof m->reason,
+                       "node %" PRIu32 " %s%s",
+                       cause,
+                       trouble,
+                       m->action == MOVE_STUCK ? obstacle_of(d, m) : "");
     } else {
         (void)snprintf(m->reason,
                        sizeof m->reason,
@@ -157,7 +180,8 @@ bool moves_are_done(const struct map *map)
         enum map_state state = map_node(map, n)->state;
         is_done = state != MAP_REMOVING && state != MAP_CLOSING;
     }
-    return is_done && !moves_await_splits(map);
+    bool is_new = map->is_founding || (map->epoch > 0 && founding_awaits_profiles(map));
+    return is_done && !is_new && !moves_await_splits(map);
 }
 
 void moves_foresee(struct map *map)
@@ -192,6 +216,10 @@ static bool lacks_spare(const struct map *map)
 void moves_describe(const struct map *map, struct buf *out)
 {
     const char *gap = "";
+    if (map->is_founding) {
+        buf_append_text(out, "clients wait until the founders have spread the votes");
+        gap = "; ";
+    }
     for (uint32_t n = 1; n <= map->node_count; n++) {
         const struct map_node *node = map_node(map, n);
         const char *trouble = trouble_of(node);

@@ -1,5 +1,7 @@
 #include "placement/planner.h"
 
+#include "placement/founding.h"
+#include "placement/majorities.h"
 #include "placement/non_voters.h"
 
 struct planner {
@@ -127,16 +129,86 @@ static bool may_vote(const struct planner *p, const struct map_replica *r, uint3
            (!node_of(p, r)->is_forced || at < (r->role == MAP_VOTER ? PLANNER_VOTERS_MIN : 1));
 }
 
+/* A group is to have so many voters, and at most so many of them in one guarded domain. */
+struct formation {
+    uint32_t voters;
+    uint32_t together_max;
+};
+
+/* Under guard all new voters wait for each other (MOVE-17), so none is chosen that cannot come. */
+static bool can_come(const struct planner *p, const struct lineup *l, const struct map_replica *r)
+{
+    return r->role == MAP_VOTER || (node_of(p, r)->health == MAP_UP &&
+                                    (r->role != MAP_NONE || seats_have(l->holders, r->node)));
+}
+
+/* Domains nest, so taking the best replica that is admitted fills as many places as can be. */
+static struct seats fill(const struct planner *p,
+                         const struct lineup *l,
+                         unsigned guards,
+                         struct formation f)
+{
+    struct seats voters = {0};
+    for (uint32_t at = 0; at < l->count && voters.count < f.voters; at++) {
+        const struct map_replica *r = l->replicas[at];
+        if (may_vote(p, r, voters.count) && (guards == 0 || can_come(p, l, r)) &&
+            domains_admit(&p->holders.domains, guards, r->node, &voters, f.together_max)) {
+            seats_add(&voters, r->node);
+        }
+    }
+    return voters;
+}
+
+/* The metadata group's further votes keep no node from leaving, and do not come singly. */
+static bool is_worthwhile(const struct planner *p, const struct seats *voters)
+{
+    bool are_wanted = true;
+    for (uint32_t i = 0; i < voters->count; i++) {
+        are_wanted = are_wanted && map_is_wanted(map_node(p->map, voters->nodes[i]));
+    }
+    return voters->count <= map_copies(p->map) ||
+           (are_wanted && voters->count == PLANNER_COPIES_WIDE);
+}
+
+/*
+ * Takes the first formation that can be filled (MOVE-16). Those in which a domain has half of the
+ * votes are for a group that has lost its third domain's voters, by force or to a rebuild. A guard
+ * that the group violates already, and cannot satisfy yet, is left out in the second pass.
+ */
+static struct seats choose_voters(const struct planner *p, uint32_t number, const struct lineup *l)
+{
+    static const struct formation formations[] = {{5, 2}, {4, 1}, {3, 1}, {4, 2}, {2, 1}};
+    uint32_t wanted = voters_wanted(p, number);
+    unsigned guards = majorities_guards_of(p->map, number);
+    for (unsigned pass = 0; pass < 2 && guards != 0; pass++) {
+        for (const struct formation *f = formations; f < formations + COUNT_OF(formations); f++) {
+            if (f->voters > wanted || (pass == 0 && 2 * f->together_max == f->voters)) {
+                continue;
+            }
+            struct seats voters = fill(p, l, guards, *f);
+            if (voters.count == f->voters && is_worthwhile(p, &voters)) {
+                return voters;
+            }
+        }
+        guards &= ~(unsigned)p->holders.crowded[number];
+    }
+    return fill(p, l, 0, (struct formation){.voters = wanted});
+}
+
 /* A replica that is not needed stays until all the chosen voters do vote (MOVE-9). */
 static void set_wishes(struct planner *p, uint32_t number, const struct seats *holders)
 {
     struct lineup l = line_up(p, number, holders);
+    struct seats voters = choose_voters(p, number, &l);
     bool do_all_vote = true;
+    for (uint32_t i = 0; i < voters.count; i++) {
+        do_all_vote =
+            do_all_vote && map_replica(p->map, number, voters.nodes[i])->role == MAP_VOTER;
+    }
     for (uint32_t at = 0; at < l.count; at++) {
         struct map_replica *r = l.replicas[at];
-        if (at < voters_wanted(p, number) && may_vote(p, r, at)) {
+        if (seats_have(&voters, r->node)) {
             r->wish = MAP_VOTER;
-            do_all_vote = do_all_vote && r->role == MAP_VOTER;
         } else if (r->wish == MAP_NONE) {
             continue;
         } else if (seats_have(l.holders, r->node)) {
@@ -159,6 +231,9 @@ static void give_up_standbys(struct map_group *group)
 
 bool planner_cool(struct map *map, const uint64_t *loads)
 {
+    if (founding_awaits_profiles(map)) {
+        return false;
+    }
     struct planner p = {.map = map};
     bool has_changed = false;
     /* Moves between the splits of a series would copy data twice. Repairs never wait (SPLIT-24). */
@@ -170,7 +245,7 @@ bool planner_cool(struct map *map, const uint64_t *loads)
             continue; /* The child's replicas stand beside these (SPLIT-1). */
         }
         struct map_group before = map->groups[g];
-        if (is_held && g != 0) {
+        if (is_held && g != 0 && p.holders.crowded[g] == 0) {
             give_up_standbys(&map->groups[g]);
         } else {
             struct seats holders = all_holders(&p, g);
@@ -178,6 +253,10 @@ bool planner_cool(struct map *map, const uint64_t *loads)
             set_wishes(&p, g, &holders);
         }
         has_changed = has_changed || !map_is_same_group(&before, &map->groups[g]);
+    }
+    if (map->is_founding && founding_is_over(map)) {
+        map->is_founding = false;
+        has_changed = true;
     }
     balance_deinit(&p.holders.balance);
     ensure_slow(map_is_valid(map));

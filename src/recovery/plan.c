@@ -66,14 +66,16 @@ static bool has_state(const struct recovery_replica *r)
 /* A leader's followers may have been asked later, and so look as if they were ahead of it. */
 static bool has_majority(const struct survey_group *g, const struct recovery_replica *r)
 {
-    unsigned votes = 0;
+    uint64_t votes[ENGINE_MEMBERS_MAX] = {0};
     for (uint32_t i = 0; i < g->count; i++) {
         const struct recovery_replica *voter = &g->replicas[i];
         bool agrees = r->leads || !is_behind(r, voter);
-        votes += agrees && engine_config_is_voter(&r->config, voter->id) ? 1 : 0;
+        for (unsigned m = 0; m < r->config.count; m++) {
+            votes[m] |= agrees && r->config.members[m].id == voter->id;
+        }
     }
     return engine_config_is_voter(&r->config, r->id) &&
-           votes > engine_config_voters(&r->config) / 2;
+           engine_config_agreed(&r->config, votes) != 0;
 }
 
 /* Returns true if the best survivor of the group's parent has not applied the split. */

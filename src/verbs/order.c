@@ -177,7 +177,8 @@ static enum status end_stuck(struct order *o, const struct sight *seen)
             &o->asker.error,
             STATUS_BUSY,
             "the copies of node %" PRId64
-            " have nowhere to go; it leaves as soon as another node joins or comes back",
+            " have nowhere to go; it leaves as soon as another node joins or comes back, "
+            "or the rest of its host or zone is removed too; see `dougong moves`",
             o->number);
     }
     (void)printf(

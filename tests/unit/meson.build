@@ -82,6 +82,7 @@ unit_tests = {
         'distance',
         'histories',
         'leaders',
+        'majorities',
         'map_edit',
         'map_text',
         'moves',

@@ -24,6 +24,7 @@
 #include "cluster/internal.h"
 #include "cluster/map/role_report.h"
 #include "cluster/members/members.h"
+#include "placement/founding.h"
 #include "placement/map_edit.h"
 #include "placement/planner.h"
 #include "placement/redundancy.h"
@@ -392,12 +393,34 @@ void cluster_keeper_init(struct cluster *c)
     call_init(&c->keeper.call, on_done);
 }
 
+/* A cluster of a build from before the map is at epoch 0 too, but has served already. */
+static bool is_founding(const struct cluster *c)
+{
+    if (c->map->epoch > 0 || c->identity.has_joined) {
+        return c->map->is_founding;
+    }
+    group_set_each(g, c->held) {
+        if (g != NODE_GROUP_METADATA && shard_is_used(c->groups[g].shard)) {
+            return false;
+        }
+    }
+    return cluster_level_possible(c) >= LEVEL_HOSTS && founding_is_doubtful(c->map, &c->profile);
+}
+
+void cluster_founding_update(struct cluster *c)
+{
+    server_set_founding(c->server, is_founding(c));
+}
+
 /* Proposes the draft, or without one reads the stored map. */
 static void submit(struct cluster *c)
 {
     struct keeper *k = &c->keeper;
     struct buf text = buf_empty(MAP_TEXT_BYTES_MAX);
     if (k->draft != NULL) {
+        if (c->map->epoch == 0) {
+            k->draft->is_founding = c->level >= LEVEL_HOSTS && is_founding(c);
+        }
         (void)planner_run(k->draft);
         map_print(k->draft, &text);
     }

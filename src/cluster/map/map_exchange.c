@@ -144,6 +144,7 @@ void cluster_map_adopt(struct cluster *c, struct map *map)
     ensure_slow(map_is_valid(map));
     c->map = map;
     cluster_fence_update(c, old);
+    cluster_founding_update(c);
     for (uint32_t n = 1; n <= map->node_count; n++) {
         note_node(c, old, n);
     }

@@ -1,6 +1,8 @@
 #include "cluster/members/members.h"
 
 #include "base/assert.h"
+#include "base/level.h"
+#include "placement/majorities.h"
 #include "placement/map_edit.h"
 #include "placement/planner.h"
 
@@ -45,9 +47,40 @@ static enum map_role role_of(const struct engine_config *config, uint64_t id)
     return MAP_NONE;
 }
 
-struct members_limits node_members_limits(const struct map *map, uint32_t group)
+struct members_limits node_members_limits(const struct map *map, uint32_t group, uint32_t level)
 {
-    return (struct members_limits){.voters_min = map_is_forced(map, group) ? 0 : map_copies(map)};
+    unsigned guards = level >= LEVEL_HOSTS ? majorities_guards_of(map, group) : 0;
+    return (struct members_limits){map, guards, map_is_forced(map, group) ? 0 : map_copies(map)};
+}
+
+/*
+ * The planner learns roles late. So only the leader can tell for sure that the wished voters are
+ * fewer than the present ones, or closer together (MOVE-16).
+ */
+static bool is_step_back(const struct engine_config *now,
+                         const struct map_group *row,
+                         struct members_limits limits)
+{
+    struct seats present = {0};
+    struct seats wished = {0};
+    for (const struct map_replica *r = row->replicas; r < row->replicas + row->count; r++) {
+        bool votes = false;
+        for (const struct engine_member *m = now->members; m < now->members + now->count; m++) {
+            votes = votes || (m->is_voter && replica_node(m->id) == r->node);
+        }
+        if (votes) {
+            seats_add(&present, r->node);
+        }
+        if (r->wish == MAP_VOTER) {
+            seats_add(&wished, r->node);
+        }
+    }
+    unsigned crowded = majorities_beyond(limits.map, limits.guards, &present, present.count / 2);
+    if (majorities_need_one(limits.map, limits.guards, &present)) {
+        limits.voters_min = MIN(limits.voters_min, PLANNER_COPIES);
+    }
+    return wished.count < MIN(present.count, limits.voters_min) ||
+           majorities_beyond(limits.map, limits.guards & ~crowded, &wished, wished.count / 2) != 0;
 }
 
 /*
@@ -71,9 +104,14 @@ bool node_members_wished(const struct engine_config *now,
     if (lacks_voter) {
         reached("node: a node is no member, and was not heard yet");
     }
-    lacks_voter = lacks_voter || voters < limits.voters_min;
-    bool differs = false;
     *out_wish = (struct members_wish){0};
+    if (limits.guards != 0) {
+        lacks_voter = lacks_voter || is_step_back(now, row, limits);
+        out_wish->way = lacks_voter ? MEMBERS_NOT_YET : MEMBERS_AT_ONCE;
+    } else {
+        lacks_voter = lacks_voter || voters < limits.voters_min;
+    }
+    bool differs = engine_config_is_joint(now);
     for (enum map_role role = MAP_VOTER; role > MAP_NONE; role--) {
         for (uint32_t i = 0; i < row->count; i++) {
             bool stays = lacks_voter && role_of(now, ids[i]) == MAP_VOTER;
@@ -102,6 +140,9 @@ void node_members_observe(const struct engine_config *now,
                           void *ctx,
                           struct map_group *row)
 {
+    if (engine_config_is_joint(now)) {
+        return; /* A row cannot say that, and the next step ends it. */
+    }
     for (uint32_t i = row->count; i-- > 0;) {
         struct map_replica *r = &row->replicas[i];
         const struct engine_member *m = member_of(now, r);
@@ -120,7 +161,8 @@ bool node_members_are_placed(const struct engine_config *now,
                              const struct map_group *row,
                              uint64_t id)
 {
-    bool is_placed = now->count == row->count && role_of(now, id) != MAP_NONE;
+    bool is_placed =
+        now->count == row->count && role_of(now, id) != MAP_NONE && !engine_config_is_joint(now);
     for (const struct map_replica *r = row->replicas; r < row->replicas + row->count; r++) {
         const struct engine_member *m = member_of(now, r);
         is_placed = is_placed && m != NULL && r->role == r->wish && role_of(now, m->id) == r->wish;
@@ -132,15 +174,10 @@ bool node_members_have_space(const struct engine_config *now,
                              const bool *is_full,
                              unsigned node_count)
 {
-    unsigned voters = 0;
-    unsigned with_space = 0;
+    uint64_t has_space[ENGINE_MEMBERS_MAX];
     for (unsigned i = 0; i < now->count; i++) {
-        if (now->members[i].is_voter) {
-            uint32_t number = replica_node(now->members[i].id);
-            bool is_known = number > 0 && number <= node_count;
-            voters++;
-            with_space += is_known && is_full[number - 1] ? 0 : 1;
-        }
+        uint32_t number = replica_node(now->members[i].id);
+        has_space[i] = number == 0 || number > node_count || !is_full[number - 1];
     }
-    return voters == 0 || with_space > voters / 2;
+    return engine_config_voters(now) == 0 || engine_config_agreed(now, has_space) != 0;
 }

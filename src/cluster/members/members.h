@@ -8,10 +8,12 @@
 
 /* The rest of the map says this about how a group may get to the wishes in its row. */
 struct members_limits {
+    const struct map *map;
+    unsigned guards;     /* Unless there are none, votes move at once (placement/majorities.h). */
     uint32_t voters_min; /* No voter goes while fewer than so many are wished. */
 };
 
-struct members_limits node_members_limits(const struct map *map, uint32_t group);
+struct members_limits node_members_limits(const struct map *map, uint32_t group, uint32_t level);
 /*
  * Computes the desired replica ids, each with the higher of the replica epoch in facts[node - 1]
  * and the one in the configuration. A node that has not reported yet is not added. Returns false if

@@ -158,7 +158,7 @@ void cluster_update_members(struct cluster *c)
             !node_members_are_newer(&now, c->map->epoch) &&
             node_members_wished(&now,
                                 &c->map->groups[g],
-                                node_members_limits(c->map, g),
+                                node_members_limits(c->map, g, c->level),
                                 facts,
                                 &wish) &&
             replica_set_members(r, &wish) == MEMBERS_BLOCKED) {

@@ -10,7 +10,7 @@ enum admission session_await_cluster(struct session *session, unsigned level)
 {
     struct server *s = session->server;
     bool has_users = acl_is_current(&s->acl, session->taken_us);
-    if (has_users && s->level >= level && !s->holds_clients) {
+    if (has_users && s->level >= level && !s->holds_clients && !s->is_founding) {
         session_reset_deadline(session);
         return ADMISSION_GRANTED;
     }

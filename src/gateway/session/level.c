@@ -41,6 +41,14 @@ void server_release_clients(struct server *s)
     try_all_again(s);
 }
 
+void server_set_founding(struct server *s, bool is_founding)
+{
+    if (is_founding != s->is_founding) {
+        s->is_founding = is_founding;
+        try_all_again(s);
+    }
+}
+
 void server_set_missing(struct server *s, const char *missing)
 {
     s->missing = missing;
@@ -83,9 +91,10 @@ static bool lacks_changes(const struct server *s, const struct command *command,
     return listens && command->level <= s->level && !notify_ask(s->facts.notify);
 }
 
+/* A founding that has lost a founder for good ends with its removal. */
 static bool is_held(const struct server *s, const struct command *command)
 {
-    return s->holds_clients &&
+    return (s->holds_clients || (s->is_founding && command->preparation != PREPARE_REMOVE)) &&
            (command->policy != COMMAND_LOCAL || command == &command_set_limit ||
             (command->flags & (COMMAND_WRITE | COMMAND_SCRIPT)) != 0 ||
             ((command->flags & COMMAND_PREPARED) != 0 && catalog_has_effect(command)));
@@ -199,9 +208,11 @@ bool server_level_permits(const struct server *s,
         return false;
     }
     if (is_held(s, command)) {
-        resp_write_error(reply,
-                         "CLUSTERDOWN with --await-restore this node must first hear from all "
-                         "groups; the command was not executed");
+        resp_write_errorf(reply,
+                          "CLUSTERDOWN %s; the command was not executed",
+                          s->holds_clients
+                              ? "with --await-restore this node must first hear from all groups"
+                              : "the new cluster needs all founders until it has spread its votes");
         return false;
     }
     return command_level_permits(command, s->level, reply);

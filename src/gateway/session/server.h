@@ -91,6 +91,7 @@ struct server {
     unsigned level;        /* see server_set_level */
     unsigned level_possible;
     bool awaits_time;    /* A command has waited for cluster time. */
+    bool is_founding;    /* Clients wait until the votes are spread (MOVE-18). */
     bool holds_clients;  /* Until server_release_clients, no client reaches a group (LOAD-12). */
     bool awaits_links;   /* A command has waited for a majority of the nodes. */
     bool awaits_changes; /* A command has waited until the changes of all groups arrive. */
@@ -143,6 +144,7 @@ void server_init(struct server *s,
  */
 void server_set_level(struct server *s, unsigned level, unsigned level_possible);
 void server_release_clients(struct server *s);
+void server_set_founding(struct server *s, bool is_founding);
 /*
  * Names the missing nodes while a majority of the metadata group has been silent for longer than a
  * lease lasts, and is NULL otherwise. The text is borrowed until the next call. Repeat the call

@@ -2,14 +2,16 @@
  * These tests run the planner against groups that change their members as real leaders do, in
  * random histories of joins, drains, removals, deaths and returns. Steps and reports interleave.
  */
+#include "base/level.h"
 #include "base/prng.h"
 #include "cluster/members/members.h"
 #include "consensus/engine_internal.h"
+#include "placement/majorities.h"
 #include "placement/map_world.h"
 
 #define GROUPS_MAX 4u
 #define NODES_MAX 20u
-#define SEEDS sample_or_all(100u, 1500u)
+#define SEEDS sample_or_all(300u, 3000u)
 #define ROUNDS_MAX 60u
 
 struct group {
@@ -25,6 +27,7 @@ struct world {
     struct group groups[GROUPS_MAX];
     struct node_fact facts[NODES_MAX]; /* A node is dead unless is_heard. */
     unsigned behind_per_mille;
+    bool has_three_hosts;
     bool may_have_two; /* Force may leave a group with two voters. */
 };
 
@@ -61,25 +64,86 @@ static enum member_condition condition_of(void *ctx, uint64_t id)
 static bool elect(struct group *g, bool may_stay)
 {
     uint64_t alive[ENGINE_MEMBERS_MAX];
+    uint64_t answers[ENGINE_MEMBERS_MAX];
     unsigned count = 0;
     for (unsigned i = 0; i < g->config.count; i++) {
         const struct engine_member *m = &g->config.members[i];
         alive[count] = m->id;
+        answers[i] = lives(g->world, m->id);
         count += m->is_voter && lives(g->world, m->id) ? 1 : 0;
     }
     if (count > 0 && !(may_stay && g->leader != 0 && lives(g->world, g->leader))) {
         g->leader = alive[draw(g->world, count)];
     }
-    return count > voters_of(&g->config) / 2;
+    return engine_config_agreed(&g->config, answers) != 0;
+}
+
+static bool has_three(const struct map *map, enum domain_level level)
+{
+    uint32_t count = 0;
+    for (uint32_t n = 1; n <= map->node_count; n++) {
+        bool is_new = map_node(map, n)->state == MAP_MEMBER;
+        for (uint32_t m = 1; m < n; m++) {
+            is_new &= map_node(map, m)->state != MAP_MEMBER || !domains_are_same(map, level, m, n);
+        }
+        count += is_new ? 1 : 0;
+    }
+    return count >= 3;
+}
+
+/* Returns true if some domain is a quorum, or with is_needed if there is none without it. */
+static bool has_master(const struct map *map,
+                       enum domain_level level,
+                       const struct engine_config *config,
+                       bool is_needed)
+{
+    for (uint32_t n = 1; n <= map->node_count; n++) {
+        uint64_t answers[ENGINE_MEMBERS_MAX];
+        for (unsigned i = 0; i < config->count; i++) {
+            answers[i] =
+                domains_are_same(map, level, n, replica_node(config->members[i].id)) != is_needed;
+        }
+        if ((engine_config_agreed(config, answers) != 0) != is_needed) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* MOVE-16, MOVE-17: no step gives a domain a majority, or makes the group depend on one. */
+static void check_domains(const struct group *g, const struct engine_config *next)
+{
+    const struct map *map = g->world->map;
+    for (enum domain_level level = DOMAIN_ZONE; level < DOMAIN_NODE; level++) {
+        if (has_three(map, level)) {
+            CHECK(!has_master(map, level, next, false) ||
+                  has_master(map, level, &g->config, false));
+            CHECK(!has_master(map, level, next, true) || has_master(map, level, &g->config, true) ||
+                  g->world->may_have_two);
+        }
+    }
 }
 
 static void check_change(struct group *g, const struct engine_config *next)
 {
-    unsigned voters = voters_of(next);
+    const struct map *map = g->world->map;
     CHECK(engine_config_is_valid(next) && engine_config_is_one_change(&g->config, next));
-    uint32_t copies = map_copies(g->world->map);
+    if (engine_config_is_joint(&g->config)) {
+        CHECK(engine_config_is_voter(next, g->leader)); /* MOVE-7 */
+        return;
+    }
+    struct engine_config goal;
+    engine_config_without(next, ENGINE_OUTGOING, &goal);
+    check_domains(g, &goal);
+    unsigned voters = voters_of(&goal);
+    bool is_mended = false;
+    for (enum domain_level level = DOMAIN_ZONE; level < DOMAIN_NODE; level++) {
+        is_mended |=
+            (majorities_guards(map) >> level & 1) != 0 && has_master(map, level, &g->config, true);
+    }
     /* MOVE-6, MOVE-9 */
-    CHECK(voters >= voters_of(&g->config) || voters >= (g->world->may_have_two ? 2 : copies));
+    unsigned least = g->world->may_have_two ? 2 : is_mended ? 3 : map_copies(map);
+    CHECK(voters >= voters_of(&g->config) || voters >= least);
     if (next->count > g->config.count) {
         uint64_t id = next->members[next->count - 1].id;
         CHECK(id > g->id_last[replica_node(id)]); /* MOVE-1 */
@@ -94,7 +158,7 @@ static bool step(struct world *w, uint32_t number)
     struct engine_config next;
     if (!elect(g, true) || !node_members_wished(&g->config,
                                                 &w->map->groups[number],
-                                                node_members_limits(w->map, number),
+                                                node_members_limits(w->map, number, LEVEL_HOSTS),
                                                 w->facts,
                                                 &wish)) {
         return false;
@@ -103,7 +167,8 @@ static bool step(struct world *w, uint32_t number)
     CHECK(s != MEMBERS_DONE);
     if (s == MEMBERS_CHANGE) {
         check_change(g, &next);
-        CHECK(voters_of(&next) >= voters_of(&g->config) || voters_of(&next) >= wish.voters);
+        CHECK(voters_of(&next) >= voters_of(&g->config) || voters_of(&next) >= wish.voters ||
+              engine_config_is_joint(&g->config));
         g->config = next;
     }
     return s == MEMBERS_CHANGE || (s == MEMBERS_HAND_OVER && elect(g, false));
@@ -156,8 +221,9 @@ static void calm(struct world *w)
 static void add_node(struct world *w)
 {
     static const char *const names[] = {NULL, "a", "b", "c"};
-    const char *zone = names[draw(w, 4)];
-    w->facts[join_in(w->map, zone, names[draw(w, 4)]) - 1].is_heard = true;
+    const char *zone = w->has_three_hosts ? NULL : names[draw(w, 4)];
+    const char *host = names[w->has_three_hosts ? 1 + draw(w, 3) : draw(w, 4)];
+    w->facts[join_in(w->map, zone, host) - 1].is_heard = true;
     (void)propose(w);
 }
 
@@ -169,12 +235,15 @@ static void set_health(struct world *w, uint32_t node, enum map_health health)
 
 static void world_start(struct world *w, uint64_t seed)
 {
-    *w = (struct world){.behind_per_mille = 300};
+    *w = (struct world){.behind_per_mille = 300, .has_three_hosts = seed > SEEDS / 2};
     prng_init(&w->prng, seed);
     uint32_t founders = 1 + draw(w, 6);
     w->map = map_create(founders, 2 + draw(w, GROUPS_MAX - 1));
     for (uint32_t n = 1; n <= founders; n++) {
         map_node(w->map, n)->profile = profile_of(n);
+        if (w->has_three_hosts) {
+            map_node(w->map, n)->profile.host[0] = (char)('a' + (n - 1) * 3 / founders);
+        }
         w->facts[n - 1].is_heard = true;
     }
     for (uint32_t g = 0; g < w->map->group_count; g++) {
@@ -216,11 +285,9 @@ static void random_event(struct world *w)
 /* Does the least that healing needs. Lost nodes that are leaving return only for a majority. */
 static void repair(struct world *w)
 {
-    uint32_t members = 0;
     for (uint32_t n = 1; n <= w->map->node_count; n++) {
         if (map_node(w->map, n)->state == MAP_MEMBER) {
             set_health(w, n, MAP_UP);
-            members++;
         }
     }
     for (struct group *g = w->groups; g < w->groups + w->map->group_count; g++) {
@@ -228,8 +295,9 @@ static void repair(struct world *w)
             set_health(w, replica_node(g->config.members[i].id), MAP_UP);
         }
     }
-    for (; members < map_copies(w->map); members++) {
-        add_node(w);
+    while (majorities_places(w->map, 0) < map_copies(w->map) || !has_three(w->map, DOMAIN_ZONE)) {
+        w->facts[join(w->map) - 1].is_heard = true;
+        (void)propose(w);
     }
 }
 
@@ -248,7 +316,9 @@ static void check_healed(const struct world *w)
         CHECK(node_members_are_placed(&group->config, &w->map->groups[g], group->leader));
         CHECK_EQ(group->config.count,
                  g == 0 || w->map->group_count == 2 ? wide : map_copies(w->map));
-        CHECK_EQ(voters_of(&group->config), g == 0 && members >= 5 ? 5 : map_copies(w->map));
+        CHECK_EQ(voters_of(&group->config),
+                 g == 0 && majorities_places(w->map, 0) == 5 ? 5 : map_copies(w->map));
+        CHECK(!has_master(w->map, DOMAIN_ZONE, &group->config, true));
     }
 }
 
@@ -279,7 +349,8 @@ TEST(a_short_outage_copies_nothing_and_a_long_one_everything)
         struct world w;
         world_start(&w, seed);
         for (uint32_t count = 4 + draw(&w, 4); w.map->node_count < count;) {
-            add_node(&w);
+            w.facts[join(w.map) - 1].is_heard = true;
+            (void)propose(&w);
         }
         calm(&w);
         uint32_t node = 1 + draw(&w, w.map->node_count);

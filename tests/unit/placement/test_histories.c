@@ -101,6 +101,12 @@ static uint32_t count_names(const struct map *map, const struct map_group *of, b
     return count;
 }
 
+/* Counts how many of zones and hosts there are three of. Without zones the hosts stand for them. */
+static uint32_t count_domains(const struct map *map)
+{
+    return count_names(map, NULL, false) / 3 + count_names(map, NULL, true) / 3;
+}
+
 static void check_rest(const struct map *map)
 {
     double shares[LIMIT_NODES + 1];
@@ -189,7 +195,14 @@ static void die(struct history *h)
 {
     uint32_t node = draw_node(h);
     uint32_t lost = map_count_replicas(h->map, node) - (map_replica(h->map, 0, node) != NULL);
+    uint32_t domains = count_domains(h->map);
     map_node(h->map, node)->health = MAP_OUT;
+    if (count_domains(h->map) < domains) {
+        /* MOVE-16: the copies of the third host or zone wait for its removal. */
+        CHECK_EQ(carry_out(h), 0);
+        map_node(h->map, node)->state = MAP_DRAINING;
+        map_node(h->map, node)->is_forced = true;
+    }
     uint32_t least = h->is_small ? fewest_copies(h->map) : lower_bound(h->map);
     uint32_t copies = carry_out(h);
     count(&deaths, copies, lost);

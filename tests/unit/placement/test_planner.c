@@ -159,9 +159,7 @@ TEST(votes_avoid_a_shared_zone)
     map_set_word(map_node(map, 1)->profile.zone, "a");
     map_set_word(map_node(map, 2)->profile.zone, "a");
     CHECK_EQ(join_in(map, "b", NULL), 4);
-    check_plan(map, "2v 3v 1v 4n>l");
-    obey(map);
-    check_plan(map, "2v 3v 1v>l 4l>v");
+    check_plan(map, "2v 3v 1v>l 4n>v");
     map_destroy(map);
 }
 

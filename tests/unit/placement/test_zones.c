@@ -103,18 +103,23 @@ static void check_group(const struct map *map, uint32_t group)
     struct domains d;
     struct seats voters = {0};
     bool has_preferred = false;
+    bool has_lost = false;
     domains_init(&d, map);
     for (uint32_t i = 0; i < map->groups[group].count; i++) {
         const struct map_replica *r = &map->groups[group].replicas[i];
         if (r->role == MAP_VOTER) {
-            CHECK(map_is_wanted(map_node(map, r->node)));
+            has_lost = has_lost || !map_is_wanted(map_node(map, r->node));
             has_preferred = has_preferred || map_is_preferred(map, r->node);
             seats_add(&voters, r->node);
         }
     }
     CHECK(voters.count >= PLANNER_COPIES && (has_preferred || d.preferred == 0));
     d.preferred = 0;
-    CHECK_EQ(domains_overlap_within(&d, &voters), domains_least_overlap(&d, voters.count));
+    d.guards = 0;
+    /* MOVE-16: only the third zone keeps a vote on a node that is not wanted. */
+    CHECK(!has_lost || domains_least_overlap(&d, PLANNER_COPIES) > 0);
+    CHECK_EQ(domains_overlap_within(&d, &voters),
+             has_lost ? 0 : domains_least_overlap(&d, voters.count));
 }
 
 /* The founders stay as they are, so there are always three nodes that can vote. */

@@ -1,0 +1,69 @@
+#include "placement/founding.h"
+
+#include "config/address.h"
+#include "placement/majorities.h"
+#include "placement/planner.h"
+
+static bool are_votes_spread(const struct map *map)
+{
+    unsigned guards = majorities_guards(map);
+    for (uint32_t g = 0; g < map->group_count; g++) {
+        struct seats voters = majorities_voters(map, g);
+        if (majorities_need_one(map, guards, &voters)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static struct bytes host_of(const struct map_profile *profile)
+{
+    return address_host(bytes_of_text(profile->peer));
+}
+
+/*
+ * A founder without --zone and --host takes the others to have none either. Their addresses then
+ * tell their hosts, and most clusters need not wait for a map.
+ */
+bool founding_is_doubtful(const struct map *map, const struct map_profile *own)
+{
+    ensure(map->epoch == 0);
+    if (map->node_count <= PLANNER_COPIES) {
+        return false;
+    }
+    if (own->zone[0] != '\0' ||
+        (own->host[0] != '\0' && !bytes_equal_text(host_of(own), own->host))) {
+        return true;
+    }
+    struct map *guess = map_copy(map);
+    for (uint32_t n = 1; n <= guess->node_count; n++) {
+        struct map_profile *profile = &map_node(guess, n)->profile;
+        profile->host[bytes_copy(profile->host, host_of(profile)).size] = '\0';
+        map_set_word(profile->client, profile->peer);
+    }
+    bool is_spread = are_votes_spread(guess);
+    map_destroy(guess);
+    return !is_spread;
+}
+
+static bool has_stranger(const struct map *map, enum map_health worst)
+{
+    for (const struct map_node *node = map->nodes; node < map->nodes + map->node_count; node++) {
+        if (node->state == MAP_MEMBER && !map_has_told(node) && node->health <= worst) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool founding_awaits_profiles(const struct map *map)
+{
+    return has_stranger(map, MAP_UP) && map_troubled_node(map) == 0;
+}
+
+/* A founder that went down before it said where it is may be beside any other, or the third host.
+ */
+bool founding_is_over(const struct map *map)
+{
+    return !has_stranger(map, MAP_OUT) && are_votes_spread(map);
+}
