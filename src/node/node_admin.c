@@ -100,6 +100,19 @@ static bool is_member(void *owner, uint32_t number)
     return map_has_node(node->cluster.map, number);
 }
 
+static bool is_sibling(void *owner, uint32_t number)
+{
+    const struct node *node = owner;
+    const struct cluster *c = &node->cluster;
+    if (node->options.siblings == NULL || number == c->identity.number ||
+        !map_has_node(c->map, number)) {
+        return false;
+    }
+    const struct map_profile *other = &map_node(c->map, number)->profile;
+    return strcmp(other->host, c->profile.host) == 0 &&
+           strcmp(other->client, c->profile.client) == 0;
+}
+
 static bool is_upgraded(void *owner)
 {
     const struct node *node = owner;
@@ -113,6 +126,7 @@ struct server_cluster node_server_cluster(struct node *node)
         .start_number = node->cluster.identity.start_number,
         .channels = &node->channels,
         .is_member = is_member,
+        .is_sibling = is_sibling,
         .is_upgraded = is_upgraded,
         .owner = node,
     };

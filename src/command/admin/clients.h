@@ -18,6 +18,7 @@ enum relay_kind {
     RELAY_UNPAUSE,
     RELAY_SETTINGS, /* They take the values that the settings in the arguments have here. */
     RELAY_MONITOR,
+    RELAY_TLS, /* This node and its siblings run a CONFIG SET of TLS, in place of the handler. */
     RELAY_REDIRECT, /* The client's node prepares for invalidations. This precedes the handler. */
 };
 
@@ -60,6 +61,8 @@ struct command_clients {
     void (*unpause)(void *owner);
     /* Returns whether the client's commands reach all nodes. */
     bool (*has_cluster_scope)(void *owner, const struct client *client);
+    /* Returns whether they reach other nodes of this node's server. It is NULL if `relay` is. */
+    bool (*reaches_siblings)(void *owner, const struct client *client);
     /* See command_relay. It is NULL for a command that another node has relayed. */
     void (*relay)(void *owner, const struct command_call *call, const struct relay_order *order);
     /* Looks for a target of REDIRECT that is no client of this node. */

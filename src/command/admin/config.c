@@ -277,6 +277,14 @@ static bool set_tls(struct command_call *call, const struct pair *pairs, size_t 
             return set_fail(call, bytes_of_text(s->name), problem);
         }
     }
+    /* Paths and passphrases belong to one machine, but all its nodes serve the same port. */
+    const struct command_clients *clients = call->server->clients;
+    if (clients != NULL && clients->reaches_siblings != NULL &&
+        clients->reaches_siblings(clients->owner, call->client)) {
+        command_relay(call, (struct relay_order){.kind = RELAY_TLS});
+        resp_write_simple(call->reply, "OK");
+        return true;
+    }
     struct error error;
     if (admin->change_tls(admin->owner, &settings, call->client->id, &error) != STATUS_OK) {
         return set_fail(call, bytes_of_text(pairs[0].setting->name), error.text);

@@ -248,6 +248,10 @@ static inline struct bytes id_key(struct id_key *memory, uint64_t id)
     return bytes_of(memory->bytes, sizeof memory->bytes);
 }
 
+/* remote/answers.c */
+/* Keeps the outcome for the node that polls for it. Returns false if the change was not relayed. */
+bool server_end_relayed_tls_change(struct server *s, const struct error *error);
+
 /* remote/links.c */
 void server_remote_init(struct server *s);
 void server_remote_deinit(struct server *s);

@@ -42,6 +42,9 @@ void server_init(struct server *s,
 
 void server_answer_tls_change(struct server *s, uint64_t client_id, const struct error *error)
 {
+    if (server_end_relayed_tls_change(s, error)) {
+        return;
+    }
     struct session *session = server_find_session(s, client_id);
     if (session != NULL && session->wait.cause == AWAIT_SLEEP) {
         struct buf *reply = &session->wait.request->reply;

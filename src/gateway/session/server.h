@@ -34,6 +34,7 @@ struct server_cluster {
     uint32_t start_number;
     struct channels *channels; /* borrowed */
     bool (*is_member)(void *owner, uint32_t node);
+    bool (*is_sibling)(void *owner, uint32_t node);
     /* Returns false until the cluster is formed, and while an older build holds LEVEL_HOSTS back.
      */
     bool (*is_upgraded)(void *owner);

@@ -5,6 +5,7 @@ import os
 from typing import Any
 
 import helpers  # noqa: F401
+from certificates import TlsClient, node_files
 from cluster import Cluster
 from cluster_mode import STEADY, Masters
 from lib import (
@@ -13,12 +14,14 @@ from lib import (
     allow_files,
     check,
     check_eq,
+    free_port,
     keep,
     run,
     sample_or_all,
     temp_dir,
     wait_until,
 )
+from siblings import servers, start
 
 IDS_PER_NODE = 10**13
 CHANNEL = b"__redis__:invalidate"
@@ -203,6 +206,25 @@ def test_cluster_mode_addresses_one_node() -> None:
     check_eq(say(a, f"CLIENT KILL ID {other}"), 0, "KILL on one node")
     check_eq(say(a, "CLIENT SCOPE CLUSTER"), "OK", "SCOPE")
     check_eq(say(a, f"CLIENT KILL ID {other}"), 1, "KILL on all")
+
+
+def test_settings_of_tls_reach_only_the_siblings() -> None:
+    ours, theirs = servers([2, 1])
+    tls_port = free_port()
+    ours.origin += ["--tls-port", str(tls_port), *node_files("node")]
+    start([ours, theirs])
+    with ours.client() as admin:
+        reply = say(admin, "CONFIG SET tls-cert-file /nowhere")
+        check(reply.startswith("ERR CONFIG SET failed") and "/nowhere" in reply, reply)
+        check_eq(say(admin, "CONFIG SET tls-auth-clients no"), "OK", "CONFIG SET")
+    served: set[int] = set()
+
+    def both_take_a_stranger() -> bool:
+        served.add(say(TlsClient(tls_port, None), "CLIENT ID") // IDS_PER_NODE)
+        return len(served) == 2
+
+    wait_until(both_take_a_stranger, START_SECONDS, "both siblings")
+    check_eq(theirs.call("CONFIG", "GET", "tls-auth-clients")[1], b"yes", "another server")
 
 
 if __name__ == "__main__":

@@ -11,45 +11,86 @@ _Static_assert(QUESTION_IDS_MAX *CLIENT_LINE_BYTES_MAX <= CLIENT_PAGE_BYTES &&
                    CLIENT_PAGE_BYTES + 2 * CLIENT_LINE_BYTES_MAX <= LIMIT_SCRIPT_BYTES,
                "a page fits into an answer of the catalog");
 
-/* An error counts as 0, since it says that this node lacks the client or the user. */
-static uint64_t count_of(struct bytes reply)
-{
-    struct resp_value value = {0};
-    enum status status = resp_value_read(&reply, &value);
-    ensure(status == STATUS_OK);
-    return value.type == RESP_TYPE_INTEGER ? (uint64_t)value.integer
-                                           : value.type == RESP_TYPE_SIMPLE;
-}
-
-static uint64_t run(struct server *s, struct decoder *d)
+/* Runs the rest of the question as a command with that role. The result borrows from `reply`. */
+static struct resp_value run_as(struct server *s,
+                                struct client *caller,
+                                enum command_role role,
+                                struct decoder *d,
+                                struct buf *reply)
 {
     decoder_require(d, d->rest.size > 0 && d->rest.size <= QUESTION_RUN_BYTES_MAX);
     struct bytes *args = mem_alloc((d->rest.size / sizeof(uint32_t) + 1) * sizeof *args);
-    struct buf reply = buf_empty(BUF_UNBOUNDED);
     struct command_clients clients = s->clients;
     struct command_server facts = s->facts;
-    struct client caller = {0};
     struct command_call call = {.args = args,
                                 .resp = 2,
-                                .reply = &reply,
-                                .client = &caller,
+                                .reply = reply,
+                                .client = caller,
                                 .server = &facts};
-    uint64_t count = 0;
+    struct resp_value value = {.type = RESP_TYPE_NULL};
     clients.relay = NULL;
+    clients.reaches_siblings = NULL;
     facts.clients = &clients;
     while (d->rest.size > 0) {
         args[call.arg_count++] = decode_sized(d);
     }
-    call.command = d->has_failed ? NULL : command_resolve(args, call.arg_count, &reply);
-    if (call.command != NULL && call.command->role == ROLE_RELAYED) {
+    call.command = d->has_failed ? NULL : command_resolve(args, call.arg_count, reply);
+    if (call.command != NULL && call.command->role == role) {
         (void)call.command->handler(&call);
-        count = count_of(buf_bytes(&reply));
+        struct bytes written = buf_bytes(reply);
+        enum status status = resp_value_read(&written, &value);
+        ensure(status == STATUS_OK);
     } else {
         decoder_require(d, false);
     }
-    buf_deinit(&reply);
     mem_free(args);
-    return count;
+    return value;
+}
+
+/* An error counts as 0, since it says that this node lacks the client or the user. */
+static uint64_t run(struct server *s, struct decoder *d)
+{
+    struct buf reply = buf_empty(BUF_UNBOUNDED);
+    struct resp_value value = run_as(s, &(struct client){0}, ROLE_RELAYED, d, &reply);
+    buf_deinit(&reply);
+    return value.type == RESP_TYPE_INTEGER ? (uint64_t)value.integer
+                                           : value.type == RESP_TYPE_SIMPLE;
+}
+
+/* Begins a change, or looks at it. Returns whether it goes on, and appends its error. */
+static bool change_tls(struct server *s, struct decoder *d, struct buf *out)
+{
+    struct relayed_tls *tls = &s->remote->tls;
+    struct client caller = {.id = decode_u64(d)};
+    if (decode_bool(d)) {
+        decoder_require(d, caller.id == tls->client_id);
+        if (tls->error.text[0] != '\0') {
+            buf_printf(out, "ERR CONFIG SET failed - %s", tls->error.text);
+        }
+        return tls->is_loading;
+    }
+    struct buf reply = buf_empty(BUF_UNBOUNDED);
+    struct resp_value value = run_as(s, &caller, ROLE_CONFIGURES, d, &reply);
+    if (caller.sleep_us > 0) {
+        *tls = (struct relayed_tls){.client_id = caller.id, .is_loading = true};
+    } else {
+        buf_append_bytes(out, value.text);
+    }
+    buf_deinit(&reply);
+    return caller.sleep_us > 0;
+}
+
+bool server_end_relayed_tls_change(struct server *s, const struct error *error)
+{
+    struct relayed_tls *tls = &s->remote->tls;
+    if (!tls->is_loading) {
+        return false;
+    }
+    tls->is_loading = false;
+    if (error != NULL) {
+        tls->error = *error;
+    }
+    return true;
 }
 
 static uint64_t list_page(struct server *s, struct decoder *d, struct buf *out)
@@ -96,6 +137,8 @@ static uint64_t answer(struct server *s, uint32_t node, struct decoder *d, struc
         return 0;
     case QUESTION_REDIRECT:
         return redirects_admit(s->remote, node, decode_u64(d));
+    case QUESTION_TLS:
+        return change_tls(s, d, out);
     case QUESTION_LINKS:
         list_links(&s->remote->channel, out);
         return 0;

@@ -25,6 +25,7 @@ enum remote_question {
     QUESTION_STATE = 4,
     QUESTION_REDIRECT = 5,
     QUESTION_LINKS = 6,
+    QUESTION_TLS = 7,
 };
 
 /* The lines of so many ids fit into a page of CLIENT LIST. */
@@ -50,6 +51,13 @@ struct shared_pause {
     bool is_all;
 };
 
+/* This is the latest relayed CONFIG SET of TLS. A node loads the files of one at a time. */
+struct relayed_tls {
+    uint64_t client_id;
+    bool is_loading;
+    struct error error; /* Its text is empty after a success. */
+};
+
 struct remote {
     struct server *server;
     struct channel channel;     /* A link has a gap while its node lacks this node's state. */
@@ -59,6 +67,7 @@ struct remote {
     struct shared_setting settings[SHARED_SETTINGS]; /* in the order of the fields */
     struct shared_pause pauses[LIMIT_NODES + 1];
     uint64_t unpause_version;
+    struct relayed_tls tls;
     uint64_t monitor_count;              /* sessions with monitors_cluster */
     bool is_monitoring[LIMIT_NODES + 1]; /* server.monitoring_nodes counts these. */
     /* Both have ids as keys, and hold only while the link lasts (CONN-6). */
@@ -91,7 +100,7 @@ struct relay_part {
     enum part_state state;
     uint64_t asked;      /* the number of the question that it has yet to answer, or 0 */
     uint64_t connection; /* of the link that has taken that question */
-    uint64_t cursor;     /* a client id, or an offset in the job's ids */
+    uint64_t cursor;     /* a client id, an offset in the job's ids, or the rounds of TLS */
     struct buf text;
     bool is_seen; /* Another node has a link to it. */
 };

@@ -93,26 +93,32 @@ static void merge_list(struct relay *relay, struct bytes own)
 /* Writes an error and returns false unless each node has done its part, or is excused. */
 static bool is_confirmed(struct relay *relay)
 {
-    const char *code = status_prefix(STATUS_OUTCOME_UNKNOWN);
     for (uint32_t node = 1; node <= relay->node_last; node++) {
         const struct relay_part *part = &relay->parts[node];
-        if (part->state != PART_DONE) {
+        bool refuses = part->text.size > 0;
+        if (part->state != PART_DONE || refuses) {
+            struct bytes why = refuses ? buf_bytes(&part->text) : bytes_of_text("");
             resp_write_errorf(
                 &relay->job->reply,
-                "%s the command was executed on this node and those that answer, but node %" PRIu32
-                " has not confirmed it",
-                code,
-                node);
+                "%s the command holds on the nodes that have taken it, but node %" PRIu32 " %s%.*s",
+                status_prefix(STATUS_OUTCOME_UNKNOWN),
+                node,
+                refuses ? "refuses it: " : "has not confirmed it",
+                (int)why.size,
+                (const char *)why.data);
             return false;
         }
-        if (part->text.size > 0) {
-            resp_write_errorf(&relay->job->reply,
-                              "%s the command was executed on this node, but node %" PRIu32
-                              " refuses %.*s",
-                              code,
-                              node,
-                              (int)part->text.size,
-                              (const char *)part->text.data);
+    }
+    return true;
+}
+
+/* Only a change of TLS can still fail on this node. Its error is certain if all have refused. */
+static bool is_refused_by_all(const struct relay *relay)
+{
+    const struct server *s = relay->session->server;
+    for (uint32_t node = 1; node <= relay->node_last; node++) {
+        if (relay->parts[node].text.size == 0 &&
+            (node == own_node(s) || poll_concerns(s, relay->job, node))) {
             return false;
         }
     }
@@ -131,6 +137,9 @@ void merge_job(struct relay *relay)
     (void)read_own(relay, job, &own);
     if (kind == RELAY_LIST || kind == RELAY_LIST_IDS) {
         merge_list(relay, own.text);
+    } else if (is_refused_by_all(relay)) {
+        const struct buf *why = &relay->parts[own_node(relay->session->server)].text;
+        resp_write_errorf(&job->reply, "%.*s", (int)why->size, (const char *)why->data);
     } else if (is_confirmed(relay) && kind == RELAY_COUNT && relay->count > 0) {
         if (own.type == RESP_TYPE_INTEGER) {
             resp_write_integer(&job->reply, own.integer + (int64_t)relay->count);

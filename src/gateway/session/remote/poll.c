@@ -14,6 +14,8 @@
 #define ANSWER_TRIPS 8u
 /* A wait looks this often whether links have ended or come. */
 #define LOOK_MS 20u
+/* A node is asked so often whether it has loaded the files of TLS. */
+#define TLS_LOOKS_MAX 500u
 /* A node that has started this recently expects its links at any moment. */
 #define YOUNG_MS 3000u
 #define YOUNG_TRIPS 16u
@@ -35,6 +37,10 @@ static size_t next_id(const struct relay_job *job, uint32_t node, size_t at)
 
 bool poll_concerns(const struct server *s, const struct relay_job *job, uint32_t node)
 {
+    const struct server_cluster *c = &s->options.cluster;
+    if (job->order.kind == RELAY_TLS) {
+        return node == own_node(s) || c->is_sibling(c->owner, node);
+    }
     if (node == own_node(s)) {
         return job->order.cursor != 0;
     }
@@ -110,6 +116,14 @@ static void append_question(struct relay *relay, uint32_t node, struct buf *out)
         buf_append_u64(out, job->version);
         state_append(server_of(relay)->remote, out);
         return;
+    case RELAY_TLS:
+        buf_append_u8(out, QUESTION_TLS);
+        buf_append_u64(out, relay->session->client.id);
+        buf_append_u8(out, part->cursor > 0);
+        if (part->cursor++ == 0) {
+            buf_append_bytes(out, buf_bytes(&job->arguments));
+        }
+        return;
     case RELAY_REDIRECT:
         buf_append_u8(out, QUESTION_REDIRECT);
         buf_append_u64(out, job->order.client_id);
@@ -148,6 +162,8 @@ static void take_part(struct relay *relay,
         part->cursor = value;
     } else if (job->order.kind == RELAY_LIST_IDS) {
         take_page(relay, part, text, part->cursor < job->arguments.size);
+    } else if (job->order.kind == RELAY_TLS && value != 0) {
+        part->state = part->cursor < TLS_LOOKS_MAX ? PART_DUE : PART_FAILED;
     } else if (job->order.kind == RELAY_REDIRECT && value != 0) {
         redirects_add_target(server_of(relay)->remote, job->order.client_id);
         relay->count = 1;
@@ -249,7 +265,7 @@ static bool await_answers(struct relay *relay)
         }
         wait_ms = LOOK_MS;
     } while (has_open_questions(relay, env_now_us(env) >= until_us));
-    return true;
+    return relay->job->order.kind != RELAY_TLS || catalog_poll_wait(&relay->poll, LOOK_MS);
 }
 
 /* Asks the nodes within reach whose parts are in that state. Returns false if there is none. */

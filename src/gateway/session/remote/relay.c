@@ -153,6 +153,17 @@ static bool has_cluster_scope(void *owner, const struct client *client)
     return client->topology == NULL && c->node != 0 && c->is_upgraded(c->owner);
 }
 
+static bool reaches_siblings(void *owner, const struct client *client)
+{
+    const struct server_cluster *c = &((const struct server *)owner)->options.cluster;
+    for (uint32_t node = 1; c->node != 0 && node <= LIMIT_NODES; node++) {
+        if (c->is_sibling(c->owner, node)) {
+            return has_cluster_scope(owner, client);
+        }
+    }
+    return false;
+}
+
 /* A command that is too long is sent without arguments, so that no node confirms it. */
 static void copy_command(const struct command_call *call, struct buf *out)
 {
@@ -180,6 +191,7 @@ static bool share(struct session *session, const struct command_call *call, stru
     switch (job->order.kind) {
     case RELAY_RUN:
     case RELAY_COUNT:
+    case RELAY_TLS:
         copy_command(call, &job->arguments);
         break;
     case RELAY_LIST_IDS:
@@ -257,6 +269,7 @@ static enum redirect_target find_target(void *owner, struct client *client, uint
 void relay_serve(struct command_clients *clients)
 {
     clients->has_cluster_scope = has_cluster_scope;
+    clients->reaches_siblings = reaches_siblings;
     clients->relay = relay_command;
     clients->find_target = find_target;
 }
