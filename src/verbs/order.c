@@ -61,21 +61,40 @@ static enum status ask_rows(struct order *o, const char *what, struct bytes *out
 
 /* ---- giving the order ------------------------------------------------------------------------ */
 
-/* A node that is removed stops before the end, so another one is watched. */
+static bool stays(const struct order *o, struct bytes row)
+{
+    return show_number(row, "node") != o->number && show_number(row, "connected") == 1 &&
+           bytes_equal_text(show_text(row, "state"), "member");
+}
+
+/* The address alone would not do, as nodes on different machines may all announce loopback. */
+static bool has_sibling(const struct order *o, struct bytes rows, struct bytes own)
+{
+    struct bytes row;
+    while (resp_reply_take(&rows, &row)) {
+        if (stays(o, row) && bytes_equal(show_text(row, "client"), show_text(own, "client")) &&
+            bytes_equal(address_host(show_text(row, "peer")),
+                        address_host(show_text(own, "peer")))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A node that is removed stops before the end, so its port is watched only if a sibling stays. */
 static void choose_watched(struct order *o, struct bytes rows)
 {
     struct bytes row;
     struct bytes other = {0};
-    bool is_self = false;
-    while (resp_reply_take(&rows, &row)) {
+    bool is_port_lost = false;
+    for (struct bytes rest = rows; resp_reply_take(&rest, &row);) {
         if (show_number(row, "node") == o->number) {
-            is_self = show_number(row, "self") == 1;
-        } else if (show_number(row, "connected") == 1 &&
-                   bytes_equal_text(show_text(row, "state"), "member")) {
+            is_port_lost = show_number(row, "self") == 1 && !has_sibling(o, rows, row);
+        } else if (stays(o, row)) {
             other = show_text(row, "client");
         }
     }
-    if (o->is_removal && is_self && address_port(other) != 0) {
+    if (o->is_removal && is_port_lost && address_port(other) != 0) {
         (void)snprintf(o->watched,
                        sizeof o->watched,
                        "%.*s",
