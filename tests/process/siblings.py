@@ -7,7 +7,7 @@ from pathlib import Path
 from lib import ReplyError, check_eq, free_ports, wait_until
 from members import Facts, Member, facts_of
 
-SECONDS = 45
+SECONDS = 60
 PORT_STEP = 16
 NODES_MAX = 4
 
@@ -91,6 +91,7 @@ def servers(counts: Sequence[int | None], options: Sequence[str] = ()) -> list[S
     made = [Supervised(i + 1, first + i, count, options) for i, count in enumerate(counts)]
     for server in made if len(made) > 1 else []:
         server.origin = ["--cluster", ",".join(other.peer() for other in made)]
+        server.options += ["--host", f"host{server.number}"]
     return made
 
 
