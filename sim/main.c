@@ -600,6 +600,7 @@ static const char *const content_labels[RUN_CONTENT_COUNT] = {
     [RUN_OUTAGE_OF_PAIR] = "\nruns with two nodes away: five",
     [RUN_OUTAGE_TO_FIVE] = " to_five",
     [RUN_OUTAGE_TO_THREE] = " to_three",
+    [RUN_FIVE_COPIES] = "\nruns with five copies: at_end",
     [RUN_SPLITS] = "\nruns with splits: splits",
     [RUN_SPLITS_CALM] = " calm",
     [RUN_SPLITS_UNASKED] = " unasked",

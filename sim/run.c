@@ -196,6 +196,11 @@ static bool is_placed(const struct run *r)
     return !is_cluster(r) || watch_is_placed(&r->watch);
 }
 
+static bool is_spread(const struct run *r)
+{
+    return is_placed(r) && !r->watch.roster.map->is_founding;
+}
+
 static bool is_admin_done(const struct run *r)
 {
     return admin_is_done(&r->admin);
@@ -254,26 +259,6 @@ static bool has_faults(const struct run *r)
     return !r->plan.has_faults || faults_count(&r->world) >= RUN_FAULTS_MIN;
 }
 
-bool run_has_purpose(const struct run *r)
-{
-    switch ((unsigned)r->plan.kind) {
-    case PLAN_SNAPSHOTS:
-        return r->watch.snapshots > 0;
-    case PLAN_GARBAGE:
-        return r->watch.segments_released > 0;
-    case PLAN_FULL:
-        return r->workload.no_space > 0;
-    case PLAN_ROT:
-        return r->world.fault_count[SIM_FAULT_REBUILD] > 0;
-    case PLAN_DEALS:
-        return r->deals.done > 0;
-    case PLAN_GATEWAYS:
-        return r->orphans.rounds > 0;
-    default:
-        return true;
-    }
-}
-
 static bool has_leader_changes(const struct run *r)
 {
     return !r->plan.has_faults || r->watch.leader_changes >= RUN_LEADER_CHANGES_MIN;
@@ -321,6 +306,10 @@ static void form(struct run *r)
     if (!run_until_true(r, is_formed, FORM_PATIENCE_US) && is_running(r)) {
         watch_print(&r->watch, r->report);
         world_fail(&r->world, "the cluster was not formed in time");
+    }
+    if (r->plan.hosts[0] != 0) {
+        /* Only the map tells the nodes who shares a host. */
+        (void)run_until_true(r, is_spread, FORM_PATIENCE_US);
     }
     if (r->plan.kind == PLAN_CALM) {
         run_for(r, world_paced(&r->world, SETTLE_US));
@@ -496,6 +485,14 @@ static void heal(struct run *r)
     if (r->plan.kind == PLAN_SPREAD) {
         run_spread_judge(r);
         run_for(r, r->plan.has_faults ? EXPIRY_PATIENCE_US : world_paced(&r->world, CALM_US));
+        return;
+    }
+    if (plan_has_outages(&r->plan)) {
+        /* The story has ended at rest, and the heartbeats of so many nodes are dear. */
+        expect(r,
+               are_lock_clients_gone,
+               EXPIRY_PATIENCE_US + LEASES_PATIENCE_US,
+               "a lease outlives its client");
         return;
     }
     run_for(r, WAITERS_LINGER_US);

@@ -147,6 +147,7 @@ enum run_content {
     RUN_OUTAGE_OF_PAIR = RUN_OUTAGE_KINDS + OUTAGE_KIND_COUNT,
     RUN_OUTAGE_TO_FIVE,
     RUN_OUTAGE_TO_THREE,
+    RUN_FIVE_COPIES, /* Each group has ended up with five voters. */
     RUN_SPLITS,
     RUN_SPLITS_CALM,
     RUN_SPLITS_UNASKED,

@@ -88,7 +88,7 @@ static void make_plan(struct run *r, enum plan_kind forced)
     plan_add_cache(&r->plan, seed);
     plan_add_stale_clients(&r->plan, seed);
     plan_add_splits(&r->plan, seed, &r->prng, has_splits);
-    plan_add_five_copies(&r->plan, seed);
+    plan_add_variant(&r->plan, seed);
 }
 
 static void run_init(struct run *r)
@@ -182,6 +182,26 @@ static void run_deinit(struct run *r)
     world_deinit(&r->world);
 }
 
+bool run_has_purpose(const struct run *r)
+{
+    switch ((unsigned)r->plan.kind) {
+    case PLAN_SNAPSHOTS:
+        return r->watch.snapshots > 0;
+    case PLAN_GARBAGE:
+        return r->watch.segments_released > 0;
+    case PLAN_FULL:
+        return r->workload.no_space > 0;
+    case PLAN_ROT:
+        return r->world.fault_count[SIM_FAULT_REBUILD] > 0;
+    case PLAN_DEALS:
+        return r->deals.done > 0;
+    case PLAN_GATEWAYS:
+        return r->orphans.rounds > 0;
+    default:
+        return true;
+    }
+}
+
 static void note_contents(const struct run *r, bool out_contains[RUN_CONTENT_COUNT])
 {
     if (tally_is_contained(&r->deals.pushed)) {
@@ -210,6 +230,8 @@ static void note_contents(const struct run *r, bool out_contains[RUN_CONTENT_COU
 static void note_changes(const struct run *r, bool out_contains[RUN_CONTENT_COUNT])
 {
     const struct roster *roster = &r->watch.roster;
+    out_contains[RUN_FIVE_COPIES] =
+        roster->map != NULL && roster_voters_least(roster) == MAP_COPIES_MAX;
     if (tally_is_contained(&r->admin.amid) && roster->created + roster->destroyed > 0) {
         out_contains[RUN_CHANGES] = true;
         out_contains[RUN_JOINS] = r->admin.changes.has_joined;

@@ -128,6 +128,14 @@ static void note_change(struct majorities *m, const struct sim_network *network,
     }
 }
 
+void majorities_serve(struct majorities *m)
+{
+    if (!m->has_served) {
+        m->has_served = true;
+        memset(m->voters, 0, sizeof m->voters); /* What is in force by now is judged too. */
+    }
+}
+
 void majorities_turned(struct majorities *m, const struct sim_env *e)
 {
     ensure(e->number <= ROSTER_NUMBERS_MAX);
@@ -137,9 +145,8 @@ void majorities_turned(struct majorities *m, const struct sim_env *e)
     uint32_t groups = node_group_count(e->node);
     if (groups > 0) {
         see_map(m, node_map(e->node));
-        if (!m->has_served && e->node->cluster.has_started_groups && !e->node->server.is_founding) {
-            m->has_served = true;
-            memset(m->voters, 0, sizeof m->voters);
+        if (!e->node->server.is_founding) {
+            majorities_serve(m);
         }
     }
     for (uint32_t g = 0; g < groups; g++) {

@@ -30,6 +30,8 @@ struct majorities {
 
 /* Returns the number of the machine's host or zone. Without a zone it is that of the host. */
 unsigned failure_domain_of(const struct sim_env *e, enum failure_domain kind);
+/* Call this when a write is acknowledged, whatever the nodes say about their founding. */
+void majorities_serve(struct majorities *m);
 /* Call this after each turn of a node. */
 void majorities_turned(struct majorities *m, const struct sim_env *e);
 /* Call this if the replicas are as the map wishes. From then on its promises hold. */

@@ -50,7 +50,8 @@ static void wrong_a_minority(struct faults *f)
 {
     unsigned count = f->network->machine_count;
     unsigned victim = (unsigned)prng_below(&f->prng, count);
-    unsigned room = (count - 1) / 2 - 1;
+    bool has_hosts = f->network->machines[victim]->options.host != 0;
+    unsigned room = has_hosts ? 0 : (count - 1) / 2 - 1;
     int64_t ms = pick_error_ms(f, ERROR_BITS_MAX);
     if (!prng_chance(&f->prng, 500)) {
         ms = -ms;

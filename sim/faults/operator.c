@@ -181,7 +181,7 @@ static bool undrain(struct admin *o, struct sim_env *e)
 static bool remove_live(struct admin *o, struct sim_env *e)
 {
     if (!is_listed(o, e) || is_needed(o, e) ||
-        count(o, is_staying) < PLANNER_COPIES + (is_drained(o, e) ? 0 : 1)) {
+        count(o, is_staying) < map_copies(map_of(o)) + (is_drained(o, e) ? 0 : 1)) {
         return false;
     }
     orders_wish(&o->orders, e->number, MAP_REMOVING, false);
@@ -333,7 +333,7 @@ static bool switch_off(struct admin *o, struct sim_env *e)
 
 static void tidy(struct admin *o)
 {
-    if (count(o, is_staying) < PLANNER_COPIES && !act_anywhere(o, undrain)) {
+    if (count(o, is_staying) < map_copies(map_of(o)) && !act_anywhere(o, undrain)) {
         (void)act_anywhere(o, join);
     }
     (void)remove_dead(o, NULL);
@@ -347,8 +347,9 @@ void admin_finish(struct admin *o)
 
 bool admin_is_done(const struct admin *o)
 {
-    return !o->options.is_on || (count(o, is_staying) >= PLANNER_COPIES && find_unburied(o) == 0 &&
-                                 orders_are_done(&o->orders) && watch_is_placed(o->watch));
+    return !o->options.is_on ||
+           (count(o, is_staying) >= map_copies(map_of(o)) && find_unburied(o) == 0 &&
+            orders_are_done(&o->orders) && watch_is_placed(o->watch));
 }
 
 /* ---- time ------------------------------------------------------------------------------------ */

@@ -61,7 +61,7 @@ bool admin_may_kill(const struct admin *o, const struct sim_env *e);
 bool admin_lose(struct admin *o, struct sim_env *e);
 /* Lets new nodes join on these vacant machines, which have a bit each. */
 void admin_replace(struct admin *o, unsigned machines);
-/* From now on the operator only removes dead nodes, and sees to it that three members are left. */
+/* From now on the operator only removes dead nodes, and keeps a member for each copy. */
 void admin_finish(struct admin *o);
 /* Returns whether all that was asked for has happened, and each removed node is gone. */
 bool admin_is_done(const struct admin *o);

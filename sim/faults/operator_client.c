@@ -89,6 +89,8 @@ static bool is_refusal(struct bytes text)
     static const char *const prefixes[] = {
         "ERR fewer than two nodes would be left",
         "ERR without node ",
+        "ERR five copies need five nodes",
+        "ERR the disks have no room for five",
         "MISCONF ",
         "TRYAGAIN ",
         "CLUSTERDOWN ",

@@ -500,7 +500,9 @@ size_t sim_env_open_conns(const struct sim_env *e)
         /* A guest may have tried this port and lost power, or its last bytes are still held up. */
         bool is_unseen =
             conn->end[0].is_silent || conn->end[0].out.held_until_us >= e->world->now_us;
-        count += is_open && conn->port != SIM_PORT_PEER && !is_unseen ? 1 : 0;
+        /* Or it still waits here for a greeting. */
+        bool is_held = conn->end[0].socket != NULL && !conn->end[0].is_closed;
+        count += is_open && conn->port != SIM_PORT_PEER && !is_unseen && !is_held ? 1 : 0;
     }
     return count;
 }

@@ -1,10 +1,14 @@
-/* This file says where the nodes of the plans `hosts` and `five` are, and who has five copies. */
+/* This file says where the nodes of the plans `hosts` and `five` are, and varies others. */
 #include "sim/plans/plan.h"
 
+/* So many seeds from each of the next two on give other plans five copies, or shared hosts. */
+#define VARIANT_SEEDS 1000000u
 #define FIVE_SEED_MIN 3000000u
-#define FIVE_SEED_MAX 3999999u
+#define HOSTS_SEED_MIN 4000000u
+/* A survivor whose clock is further off would be one failure too many at a restart (CLOCK-2). */
+#define CLOCK_OFFSET_MS_MAX 250u
 #define MANY_GROUPS 16u
-#define MANY_GROUPS_PER_MILLE 30
+#define MANY_GROUPS_PER_MILLE 20
 
 /* A text has one character for each machine. Those after the founders are vacant at first. */
 struct shape {
@@ -62,23 +66,25 @@ void plan_pick_hosts(struct plan *plan, struct prng *p)
                        : &of_hosts[prng_below(p, COUNT_OF(of_hosts))]);
     o->copies = is_five && prng_chance(p, 600) ? MAP_COPIES_MAX : 0;
     o->groups =
-        prng_chance(p, MANY_GROUPS_PER_MILLE) ? MANY_GROUPS : (uint32_t)prng_between(p, 1, 4);
+        prng_chance(p, MANY_GROUPS_PER_MILLE) ? MANY_GROUPS : (uint32_t)prng_between(p, 1, 3);
     o->start_crash_per_mille = 0;
     o->deliveries_max += 16;
     plan->deals.groups = o->groups;
-    plan->has_objects = plan->deals.has_real_lists = false;
+    plan->has_objects = plan->deals.has_real_lists = plan->waiters.is_on = false;
     plan->workload.pipeliners = 0;
     plan->workload.has_full_disks = true;
+    plan->network.short_write_per_mille /= 8;
     plan->network.slow_write_per_mille = 0;
     plan->network.tiny_chunk_per_mille = 0;
     plan->is_hard_start = true;
     plan->faults_us = 0;
+    plan->faults.clock_offset_ms_max = CLOCK_OFFSET_MS_MAX;
     plan->faults.gap_us_max = prng_between(p, 500, 3000) * MS_US;
     plan->admin.gap_us_max = prng_between(p, 1000, 4000) * MS_US;
     plan->admin.nodes_min = is_five ? MAP_COPIES_MAX : MAP_COPIES_DEFAULT;
 }
 
-static bool suits_five_copies(const struct plan *plan)
+static bool has_variants(const struct plan *plan)
 {
     switch ((unsigned)plan->kind) {
     case PLAN_WAITERS:
@@ -96,11 +102,17 @@ static bool suits_five_copies(const struct plan *plan)
     }
 }
 
-void plan_add_five_copies(struct plan *plan, uint64_t seed)
+void plan_add_variant(struct plan *plan, uint64_t seed)
 {
-    if (seed >= FIVE_SEED_MIN && seed <= FIVE_SEED_MAX && suits_five_copies(plan)) {
+    uint64_t first = seed - seed % VARIANT_SEEDS;
+    if (first == FIVE_SEED_MIN && has_variants(plan)) {
         plan->env.copies = MAP_COPIES_MAX;
         plan->nodes = plan->admin.is_on ? PLAN_NODES_MAX : MAP_COPIES_MAX;
         plan_set_founders(plan, MAP_COPIES_MAX);
+    } else if (first == HOSTS_SEED_MIN && plan->kind == PLAN_MEMBERS && !plan->admin.is_gentle) {
+        take_shape(plan, &(struct shape){MAX(plan->founders, 3), "123123", NULL});
+    } else if (first == HOSTS_SEED_MIN && plan->kind == PLAN_CLOCKS) {
+        take_shape(plan, &(struct shape){5, "12311", NULL});
+        plan->faults.clocks = CLOCKS_MINORITY;
     }
 }

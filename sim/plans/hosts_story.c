@@ -10,12 +10,12 @@
 #include "sim/run_internal.h"
 
 #define PURPOSE_PROBE 9700u
-#define OUTAGES 3u
+#define OUTAGES 3u /* with that of the founding */
 #define TICK_US (20 * MS_US)
 #define REPLY_PATIENCE_US (2 * SECOND_US)
 #define RESUME_US (10 * SECOND_US)
 #define REST_PATIENCE_US (40 * SECOND_US)
-#define AIM_US (3 * SECOND_US)
+#define AIM_US (2 * SECOND_US)
 #define BRIEF_US_MAX (2 * SECOND_US)
 #define FILLING_US (1500 * MS_US) /* By then a disk that fills has lost its reserve too. */
 #define BOOTS_US (500 * MS_US)
@@ -25,6 +25,7 @@ struct story {
     struct run *run;
     struct outage outage; /* Between two outages it has no machines. */
     struct asker asker;
+    unsigned outages;
     unsigned probes;
     uint64_t returned_us; /* when the last outage ended */
     bool is_acknowledged;
@@ -48,7 +49,9 @@ static bool is_before(const struct story *s, uint64_t us)
 
 static bool is_at_rest(const struct story *s)
 {
-    return s->has_operator && admin_is_done(&s->run->admin);
+    const struct roster *roster = &s->run->watch.roster;
+    return s->has_operator && admin_is_done(&s->run->admin) &&
+           roster_voters_least(roster) >= map_copies(roster->map);
 }
 
 static void tick(struct story *s)
@@ -170,6 +173,7 @@ static void begin(struct story *s, unsigned machines, enum outage_kind kind_end)
     struct run *r = s->run;
     s->outage.kind = (enum outage_kind)prng_below(&r->prng, kind_end);
     s->outage.machines = r->admin.unreachable = machines;
+    s->outages++;
     outage_begin(&s->outage, &r->network, &r->prng);
 }
 
@@ -287,7 +291,7 @@ static unsigned aim(struct story *s)
 static unsigned await_moment(struct story *s)
 {
     struct run *r = s->run;
-    if (prng_chance(&r->prng, 250)) {
+    if (r->world.is_failed || prng_chance(&r->prng, 250)) {
         note(s, RUN_OUTAGE_AT_ONCE, r->world.now_us == s->returned_us);
         return run_pick_node(r);
     }
@@ -308,6 +312,7 @@ static void found(struct story *s)
         interrupt(s, machines_with(r, run_pick_node(r), FAILURE_HOST), OUTAGE_KIND_COUNT);
     }
     expect_write(s, (uint32_t)prng_between(&r->prng, 1, r->plan.env.groups));
+    majorities_serve(&r->majorities);
     watch_look(&r->watch);
     if (!r->world.is_failed && prng_chance(&r->prng, 300)) {
         note(s, RUN_OUTAGE_IN_FOUNDING, true);
@@ -341,7 +346,7 @@ void run_hosts(struct run *r)
     r->faults.is_suspended = true;
     faults_start(&r->faults);
     found(&s);
-    for (unsigned i = 0; i < OUTAGES && !r->world.is_failed; i++) {
+    while (s.outages < OUTAGES && !r->world.is_failed) {
         if (r->plan.kind == PLAN_FIVE) {
             strike_at_five(&s);
         } else {

@@ -205,8 +205,8 @@ void plan_pick_volumes(struct plan *plan, struct prng *p);
 void plan_pick_zones(struct plan *plan, uint64_t seed, struct prng *p);
 /* Is the part of plan_pick_members for PLAN_HOSTS and PLAN_FIVE (hosts.c). */
 void plan_pick_hosts(struct plan *plan, struct prng *p);
-/* Gives the other plans of some seeds five copies. It draws no number. */
-void plan_add_five_copies(struct plan *plan, uint64_t seed);
+/* Gives the other plans of some seeds five copies or shared hosts. It draws no number. */
+void plan_add_variant(struct plan *plan, uint64_t seed);
 /* Adds a cache to the other plans of some seeds. It draws no number. */
 void plan_add_cache(struct plan *plan, uint64_t seed);
 /* Makes the plan of the cluster that takes over from one that has run for old_us. */

@@ -394,3 +394,61 @@ TEST(a_disk_dies_only_behind_what_comes_first)
     env_file_close(env, file);
     bed_deinit();
 }
+
+/* Adds a machine beside that of bed_init, which is then on host 1. */
+static void add_machine(struct sim_env *e, unsigned host)
+{
+    machine.options.host = 1;
+    struct sim_env_options options = machine.options;
+    options.host = host;
+    sim_env_init(e, &network, network.machine_count, &options);
+}
+
+TEST(siblings_share_their_space)
+{
+    static struct sim_env others[3];
+    (void)bed_init(1, 0);
+    for (unsigned i = 0; i < COUNT_OF(others); i++) {
+        add_machine(&others[i], 1 + i % 2);
+    }
+    CHECK_EQ(write_zeros(create("/n1/data/a"), 0, 1000), STATUS_OK);
+    CHECK_EQ(sim_disk_free(&others[0].disk), CAPACITY - 1000);
+    CHECK_EQ(sim_disk_free(&others[2].disk), CAPACITY - 1000);
+    sim_env_crowd(&others[2], 10);
+    CHECK_EQ(free_bytes(), 10);
+    CHECK_EQ(sim_disk_free(&others[1].disk), CAPACITY);
+    sim_env_heal(&others[0]);
+    CHECK_EQ(free_bytes(), CAPACITY - 1000);
+    for (unsigned i = 0; i < COUNT_OF(others); i++) {
+        sim_env_deinit(&others[i]);
+    }
+    bed_deinit();
+}
+
+/* Returns in how many runs the crash of another machine costs this one an unsynced file. */
+static unsigned count_losses(unsigned host, enum sim_crash kind, bool is_up)
+{
+    static struct sim_env other;
+    unsigned losses = 0;
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        (void)bed_init(seed, 0);
+        add_machine(&other, host);
+        (void)create("/n1/data/a");
+        machine.place = SIM_PLACE_OUTSIDE;
+        machine.is_up = is_up;
+        sim_env_end(&other, kind);
+        losses += exists("/n1/data/a") ? 0 : 1;
+        CHECK(exists("/n1/data/a") || !machine.is_up);
+        sim_env_deinit(&other);
+        bed_deinit();
+    }
+    return losses;
+}
+
+TEST(siblings_lose_their_power_together)
+{
+    CHECK(count_losses(1, SIM_CRASH_POWER_LOSS, true) > 0);
+    CHECK(count_losses(1, SIM_CRASH_POWER_LOSS, false) > 0);
+    CHECK_EQ(count_losses(1, SIM_CRASH_KILL, true), 0);
+    CHECK_EQ(count_losses(2, SIM_CRASH_POWER_LOSS, true), 0);
+}
