@@ -38,6 +38,10 @@ static struct forecast forecast_five(const struct map *map, bool heeds_space)
     future->copies = MAP_COPIES_MAX;
     for (struct map_node *node = future->nodes; node < future->nodes + map->node_count; node++) {
         node->health = MAP_UP;
+        if (!map_has_told(node)) {
+            /* The planner would wait for this founder's profile, and so foresee no move at all. */
+            map_set_word(node->profile.client, node->profile.peer);
+        }
         if (!heeds_space) {
             node->capacity_mib = 0;
             node->is_full = false;

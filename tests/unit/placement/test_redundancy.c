@@ -96,3 +96,11 @@ TEST(five_copies_must_fit_on_the_disks)
     CHECK_EQ(redundancy_count_short(map), 0);
     map_destroy(map);
 }
+
+TEST(a_founder_without_a_profile_is_no_reason_to_refuse)
+{
+    struct map *map = founded(5, 4);
+    map_node(map, 5)->profile.client[0] = '\0';
+    CHECK_EQ(redundancy_order(map, 5, &error), STATUS_OK);
+    map_destroy(map);
+}
