@@ -1,6 +1,29 @@
 /* This file tells clock/clock.h who the members are, and carries its messages. */
 #include "base/assert.h"
 #include "cluster/internal.h"
+#include "placement/majorities.h"
+
+/* Of the nodes of one host, the one with the lowest rank speaks for its clock. */
+static uint32_t rank_of(const struct cluster *c, uint32_t number)
+{
+    if (number == c->identity.number) {
+        return 0;
+    }
+    return peers_is_connected(c->peers, number) ? number : LIMIT_NODES + number;
+}
+
+/* Siblings read one clock. It counts once if there are enough hosts to outvote it (CLOCK-1). */
+static bool is_spoken_for(const struct cluster *c, uint32_t number)
+{
+    for (uint32_t n = 1; n <= c->map->node_count; n++) {
+        if (domains_are_same(c->map, DOMAIN_HOST, n, number) &&
+            rank_of(c, n) < rank_of(c, number) &&
+            (n == c->identity.number || map_has_voting_node(c->map, n))) {
+            return (majorities_guards(c->map) & 1u << DOMAIN_HOST) != 0;
+        }
+    }
+    return false;
+}
 
 static enum clock_peer peer_of(void *owner, uint32_t number)
 {
@@ -8,6 +31,9 @@ static enum clock_peer peer_of(void *owner, uint32_t number)
     /* A node that plays an older build has only its own clock. */
     if (!map_has_voting_node(c->map, number) || c->is_lost[number - 1] ||
         c->options.level_newest < LEVEL_CLOCKS) {
+        return CLOCK_PEER_NONE;
+    }
+    if (is_spoken_for(c, number)) {
         return CLOCK_PEER_NONE;
     }
     if (!peers_is_connected(c->peers, number)) {
