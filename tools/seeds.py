@@ -21,6 +21,8 @@ CHECKED_PLANS = 2  # `make test` repeats one seed of so many plans with sanitize
 SEED_LINE = re.compile(r"^(?:ok|FAIL) .*?\bseed=(\d+)\b.*\bhash=(\w+)")
 TLS = 2_000_000  # From this seed on, nodes use TLS (sim/machine/tls.h).
 SCRIPTS = 1_000_000  # From this seed on, runs have scripts.
+FIVE = 3_000_000  # From this seed on, many plans have five copies (sim/plans/hosts.c).
+HOSTS = 4_000_000  # From this seed on, some plans have nodes that share hosts.
 CACHE = 20_000  # From this seed on, some runs of most plans have a cache with a limit.
 STEPS_OF_A_MOVE = ["proposer", "metadata_leader", "group_leader", "source", "target", "hand_over"]
 
@@ -41,6 +43,7 @@ class Plan:
     @property
     def title(self) -> str:
         variants = {TLS: " with TLS", SCRIPTS: " with scripts", CACHE: " with a cache"}
+        variants |= {FIVE: " with five copies", HOSTS: " with hosts"}
         variant = variants.get(self.seeds[0] - 1, "")
         return f"sim {self.name or 'any plan'}{variant}"
 
@@ -247,6 +250,32 @@ PLANS = [
         quotas={"runs with members": {"changes": 100, "*": 20}, "crashes in steps": {"*": 1}},
     ),
     Plan("members", first(2, TLS), sample=1, sources=["src/tls/"]),
+    Plan("members", first(20, FIVE), sample=1, sources=["src/placement/"]),
+    Plan("members", first(40, HOSTS), sample=1, sources=["src/consensus/"]),
+    Plan("clocks", first(10, HOSTS), sample=1, sources=["src/clock/", "src/cluster/time"]),
+    Plan(
+        "combined",
+        first(10, FIVE),
+        sample=1,
+        sources=["src/consensus/"],
+        quotas={"runs with five copies": {"*": 5}},
+    ),
+    Plan(
+        "hosts",
+        first(100),
+        sample=3,
+        checked=2,
+        sources=["src/cluster/", "src/placement/", "src/consensus/", "sim/plans/hosts"],
+        quotas={"runs with outages": {"hosts": 70, "*": 5}},
+    ),
+    Plan(
+        "five",
+        first(60),
+        sample=2,
+        checked=2,
+        sources=["src/cluster/", "src/placement/", "sim/plans/hosts"],
+        quotas={"runs with two nodes away": {"five": 30, "*": 5}},
+    ),
     Plan("heirs", first(1), sample=1, quick=[1], sources=["src/consensus/"]),
     Plan("learners", first(20), sample=1, quick=[1], sources=["src/consensus/"]),
     Plan("cuts", first(60), sample=1, checked=1, sources=["src/shard/txn/", "src/gateway/txn/"]),
