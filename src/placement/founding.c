@@ -48,8 +48,10 @@ bool founding_is_doubtful(const struct map *map, const struct map_profile *own)
 
 static bool has_stranger(const struct map *map, enum map_health worst)
 {
-    for (const struct map_node *node = map->nodes; node < map->nodes + map->node_count; node++) {
-        if (node->state == MAP_MEMBER && !map_has_told(node) && node->health <= worst) {
+    for (uint32_t n = 1; n <= map->node_count; n++) {
+        const struct map_node *node = map_node(map, n);
+        if (!map_has_told(node) && node->health <= worst &&
+            (node->state == MAP_MEMBER || map_has_vote(map, n))) {
             return true;
         }
     }

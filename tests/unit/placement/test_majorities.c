@@ -199,3 +199,14 @@ TEST(a_founding_ends_when_all_have_told_and_the_votes_have_moved)
     CHECK(!map->is_founding);
     map_destroy(map);
 }
+
+TEST(a_founding_waits_for_a_leaving_voter_of_an_unknown_host)
+{
+    struct map *map = founded(6, 4);
+    map_node(map, 3)->profile.client[0] = '\0';
+    map_node(map, 3)->state = MAP_REMOVING;
+    CHECK(!founding_is_over(map));
+    settle(map);
+    CHECK(founding_is_over(map));
+    map_destroy(map);
+}
