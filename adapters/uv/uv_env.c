@@ -14,6 +14,9 @@
 #include "uv_internal.h"
 
 #define FILE_LIMIT_USED_MAX 1048576u
+/* This share of the connections is left for peers, and for refusing clients. */
+#define SPARE_FILES_PARTS 32u
+#define SPARE_FILES_MAX 320u
 
 /* ---- log and halt ---------------------------------------------------------------------------- */
 
@@ -223,6 +226,18 @@ static void on_sighup_closed(uv_handle_t *handle)
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
 
+/* An operator may have raised the hard limit since the start, as with prlimit(1). */
+static uint32_t op_clients_max(struct env *port)
+{
+    struct uv_env *env = uv_env_of(port);
+    unsigned files = uv_raise_file_limit();
+    if (files > env->files_granted) {
+        env->conn_count_max += files - env->files_granted;
+        env->files_granted = files;
+    }
+    return env->conn_count_max - MIN(env->conn_count_max / SPARE_FILES_PARTS, SPARE_FILES_MAX);
+}
+
 static const struct env_ops ops = {
     .now_us = op_now_us,
     .wall_ms = op_wall_ms,
@@ -238,6 +253,7 @@ static const struct env_ops ops = {
     .conn_pause = uv_net_pause,
     .conn_resume = uv_net_resume,
     .conn_close = uv_net_close,
+    .clients_max = op_clients_max,
     .dir_create = uv_disk_dir_create,
     .dir_sync = uv_disk_dir_sync,
     .dir_list = uv_disk_dir_list,
@@ -291,7 +307,7 @@ struct uv_env *uv_env_create(void)
     env->port.ops = &ops;
     env->log_level = ENV_LEVEL_INFO;
     env->alarm_due_us = UINT64_MAX;
-    env->conn_count_max = uv_raise_file_limit();
+    env->conn_count_max = env->files_granted = uv_raise_file_limit();
     env->lock_fd = -1;
     timers_init(&env->timers);
     list_init(&env->conns);

@@ -71,6 +71,7 @@ struct uv_env {
     struct list listeners; /* struct listener */
     unsigned conn_count;
     unsigned conn_count_max; /* the open-file limit minus the reserves */
+    unsigned files_granted;  /* the same, but minus UV_FILE_RESERVE only */
     int lock_fd;             /* the directory's lock file, or -1 */
     char read_buffer[UV_READ_BUFFER_BYTES];
 };

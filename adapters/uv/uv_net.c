@@ -16,7 +16,8 @@
 #include "base/mem.h"
 #include "uv_internal.h"
 
-#define BACKLOG 511
+/* A fleet connects all at once after a restart. Linux lowers this to net.core.somaxconn. */
+#define BACKLOG 65535
 /* One wake-up accepts at most this many connections, so that a burst cannot stall the others. */
 #define ACCEPT_BATCH 64
 /* Where newcomers replace older connections, each must be read before many more have come. */

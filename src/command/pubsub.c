@@ -255,9 +255,11 @@ static bool names_fit(struct command_call *call, enum topic_kind kind)
     }
     if (!pubsub_has_room(call->server->pubsub, call->arg_count - 1, name_bytes_after(call, 0))) {
         resp_write_errorf(call->reply,
-                          "ERR a node has at most %u subscriptions, with %u bytes of names",
+                          "ERR a node has at most %u subscriptions, with %u bytes of names, for "
+                          "every %u of maxclients",
                           LIMIT_SUBSCRIPTIONS,
-                          LIMIT_SUBSCRIPTIONS_BYTES);
+                          LIMIT_SUBSCRIPTIONS_BYTES,
+                          LIMIT_DEFAULT_CONNECTIONS);
         return false;
     }
     return true;

@@ -52,7 +52,6 @@ static void on_accepted(struct env_listener *listener, struct env_conn *conn, co
     struct front *f = listener->owner;
     const struct front_listener *l = container_of(listener, struct front_listener, port);
     uint64_t max = server_settings(f->server)->max_clients;
-    max = MIN(max, LIMIT_CONNECTIONS);
     if (count_with_newcomer(f) > max || f->server->is_stopping) {
         refuse(f, conn, l);
         return;

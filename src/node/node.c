@@ -518,6 +518,7 @@ static enum status start_server(struct node *node, struct error *error)
     node->scripts.server = &node->server.facts;
     node->scripts.recency = node->recency;
     server_set_level(&node->server, node->cluster.level, node->cluster.options.level_newest);
+    node_admin_fit_clients(node);
     return front_start(&node->front, &node->server, &ports, error);
 }
 

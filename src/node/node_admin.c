@@ -73,6 +73,30 @@ bool node_want_stop(void *owner)
     return node->is_stop_wanted;
 }
 
+static uint32_t clients_max(void *owner)
+{
+    const struct node *node = owner;
+    return env_clients_max(node->env);
+}
+
+/* A client beyond maxclients gets an error, whereas one without a descriptor would only hang. */
+void node_admin_fit_clients(struct node *node)
+{
+    uint32_t wanted = node->options.config.max_clients;
+    uint32_t most = clients_max(node);
+    if (wanted > most) {
+        env_log(node->env,
+                ENV_LEVEL_WARNING,
+                "maxclients_lowered wanted=%u maxclients=%u hint=too few files may be open; raise "
+                "`ulimit -Hn`, or LimitNOFILE in the unit",
+                (unsigned)wanted,
+                (unsigned)most);
+    }
+    if (wanted > 0) {
+        node->settings.max_clients = MIN(wanted, most);
+    }
+}
+
 void node_admin_init(struct node *node)
 {
     node->admin = (struct command_admin){
@@ -88,6 +112,7 @@ void node_admin_init(struct node *node)
         .acknowledged_replicas = acknowledged_replicas,
         .copies = copies,
         .applied_entries = node_applied_entries,
+        .clients_max = clients_max,
         .reset_stats = reset_stats,
         .stop = node_want_stop,
         .owner = node,

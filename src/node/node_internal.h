@@ -265,6 +265,8 @@ MUST_CHECK enum status node_tls_start(struct node *node, struct error *error);
 /* node_admin.c: command_server.admin */
 void node_admin_init(struct node *node);
 struct server_cluster node_server_cluster(struct node *node);
+/* Sets maxclients. Call it once all other users of file descriptors have taken their share. */
+void node_admin_fit_clients(struct node *node);
 /* Requests a stop at the end of this turn. Returns false if the owner does not allow that. */
 bool node_want_stop(void *owner);
 /* Carries out a pending SHUTDOWN. Call it at the end of each turn. */

@@ -94,6 +94,7 @@ void node_notify_create(struct node *node)
         .events = server_pubsub_events(),
         .event_flags = &node->settings.event_flags,
         .marks_max = &node->settings.tracked_keys,
+        .capacity = {&node->settings.max_clients, &node->cluster.level},
         .slots = &node->slots,
         .hash_seed = get_u64_le(node->cluster.identity.node),
         .look = look,

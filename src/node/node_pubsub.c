@@ -18,6 +18,7 @@ void node_pubsub_create(struct node *node)
             router_request_timeout_ms(node->router) >= ROUTER_REQUEST_TIMEOUT_MS_DEFAULT,
         .hash_seed = get_u64_le(node->cluster.identity.node),
         .event_flags = &node->settings.event_flags,
+        .capacity = {&node->settings.max_clients, &node->cluster.level},
     };
     node->pubsub = pubsub_create(&options);
     node->scripts.pubsub = node->pubsub;

@@ -47,6 +47,7 @@ void node_waits_create(struct node *node)
         .node = node->cluster.identity.number,
         .slots = &node->slots,
         .hash_seed = get_u64_le(node->cluster.identity.node),
+        .capacity = {&node->settings.max_clients, &node->cluster.level},
         .available = available_of,
         .owner = node,
     };

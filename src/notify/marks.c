@@ -105,8 +105,9 @@ static struct mark *add_mark(struct notify *n, struct bytes key, uint64_t client
     struct omap_item item;
     k->marking_steps += NEW_MARK_STEPS;
     sweep(n, SWEEP_MARKS_EACH);
-    while (k->marks.count >= LIMIT_TRACKED_KEYS ||
-           k->mark_key_bytes + key.size > LIMIT_TRACKED_KEYS_BYTES) {
+    while (k->marks.count >= capacity_here(n->options.capacity, LIMIT_TRACKED_KEYS) ||
+           k->mark_key_bytes + key.size >
+               capacity_here(n->options.capacity, LIMIT_TRACKED_KEYS_BYTES)) {
         remove_mark(n, container_of(k->marks_by_age.next, struct mark, age_link));
     }
     struct bytes name = name_of(k, key, client_id);

@@ -8,6 +8,7 @@
 #ifndef NOTIFY_NOTIFY_H
 #define NOTIFY_NOTIFY_H
 
+#include "base/capacity.h"
 #include "data/slot_table.h"
 #include "notify/changes.h"
 #include "pubsub/pubsub.h"
@@ -43,6 +44,7 @@ struct notify_options {
     const struct pubsub_events *events; /* Invalidations reach a client as messages do. */
     const uint64_t *event_flags;        /* `notify-keyspace-events`, read anew each time */
     const uint64_t *marks_max; /* `tracking-table-max-keys`, likewise; NULL or 0 for none */
+    struct capacity capacity;
     const struct slot_table *slots;
     uint64_t hash_seed;
     struct notify_replica (*look)(void *owner, uint32_t group);

@@ -38,6 +38,28 @@ void links_tell(struct pubsub *p, const struct pubsub_record *record)
     }
 }
 
+uint32_t links_told_count(struct pubsub *p, uint32_t count)
+{
+    if (count > LIMIT_DEFAULT_CONNECTIONS && *p->options.level < LEVEL_HOSTS) {
+        p->has_understated = true;
+        return LIMIT_DEFAULT_CONNECTIONS;
+    }
+    return MIN(count, LIMIT_CONNECTIONS); /* Those who have left count for a moment longer. */
+}
+
+void links_correct_counts(struct pubsub *p)
+{
+    if (!p->has_understated || *p->options.level < LEVEL_HOSTS) {
+        return;
+    }
+    p->has_understated = false;
+    for (uint32_t node = 1; node <= p->link_count; node++) {
+        if (channel_is_up(&p->channel, node)) {
+            links_of(p, node)->untold = topic_after(p, NULL);
+        }
+    }
+}
+
 void links_take_setting(struct pubsub *p, const struct pubsub_record *r)
 {
     if (r->count > p->setting.count ||
@@ -87,7 +109,7 @@ static void append_untold(struct pubsub *p, struct link *l, struct buf *out)
         struct pubsub_record record = {
             .type = PUBSUB_INTEREST,
             .topic = l->untold->id,
-            .count = topic_count_at(l->untold, p->options.node),
+            .count = links_told_count(p, topic_count_at(l->untold, p->options.node)),
         };
         steps += PUBSUB_VISIT_STEPS;
         if (record.count > 0) {

@@ -197,6 +197,7 @@ void pubsub_flush(struct pubsub *p)
     }
     p->is_quiet = true;
     p->quiet_level = *p->options.level;
+    links_correct_counts(p);
     if (!list_is_empty(&p->subscribers)) {
         tallies_settle(p, false);
         witnesses_check(p);

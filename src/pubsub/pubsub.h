@@ -6,6 +6,7 @@
 #ifndef PUBSUB_PUBSUB_H
 #define PUBSUB_PUBSUB_H
 
+#include "base/capacity.h"
 #include "base/list.h"
 #include "env/env.h"
 #include "pubsub/record.h"
@@ -56,6 +57,7 @@ struct pubsub_options {
     uint32_t timeout_ms;   /* for the acknowledgements of a majority */
     bool excuses_full_links; /* That time does not run while the links to a majority are full. */
     uint64_t hash_seed;
+    struct capacity capacity;
     uint64_t *event_flags; /* `notify-keyspace-events`, which other nodes may set; may be NULL */
 };
 

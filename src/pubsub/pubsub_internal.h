@@ -142,6 +142,7 @@ struct pubsub {
     uint64_t measures_us;  /* when the distances are next looked at */
     uint64_t window_bytes; /* see pubsub_window_bytes */
     bool has_farther;      /* Some link is not DISTANCE_NEAR. */
+    bool has_understated;  /* see links_told_count */
     bool is_stopped;
     bool is_quiet;         /* No link needs a look before something happens, such as a tick. */
     uint32_t quiet_level;  /* the cluster's, when is_quiet was set */
@@ -240,6 +241,10 @@ void subscribers_disconnect_all(struct pubsub *p);
 struct link *links_of(struct pubsub *p, uint32_t node);
 /* Adds a record to the outbox, and counts it in the position. */
 void links_tell(struct pubsub *p, const struct pubsub_record *record);
+/* Returns the count of subscribers to tell. Older builds take a higher one for a broken message. */
+uint32_t links_told_count(struct pubsub *p, uint32_t count);
+/* Tells all interest anew once the level allows the true counts. */
+void links_correct_counts(struct pubsub *p);
 /* Adopts a setting and passes it on, unless a later one is known. */
 void links_take_setting(struct pubsub *p, const struct pubsub_record *setting);
 /* Sends the outbox, and the introductions and acknowledgements that are due. */

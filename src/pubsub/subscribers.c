@@ -41,7 +41,10 @@ static void change_interest(struct pubsub *p, struct topic *t, bool is_more)
 {
     uint32_t count = topic_count_at(t, p->options.node);
     count = is_more ? count + 1 : count - 1;
-    links_tell(p, &(struct pubsub_record){.type = PUBSUB_INTEREST, .topic = t->id, .count = count});
+    links_tell(p,
+               &(struct pubsub_record){.type = PUBSUB_INTEREST,
+                                       .topic = t->id,
+                                       .count = links_told_count(p, count)});
     topic_set_count(p, t, p->options.node, count);
 }
 
@@ -65,8 +68,10 @@ static struct subscriptions *subscriptions_of(struct pubsub *p, struct subscribe
 
 bool pubsub_has_room(const struct pubsub *p, size_t count, size_t name_bytes)
 {
-    return p->subscriptions.count + p->reserved_count + count <= LIMIT_SUBSCRIPTIONS &&
-           p->name_bytes + p->reserved_bytes + name_bytes <= LIMIT_SUBSCRIPTIONS_BYTES;
+    return p->subscriptions.count + p->reserved_count + count <=
+               capacity_here(p->options.capacity, LIMIT_SUBSCRIPTIONS) &&
+           p->name_bytes + p->reserved_bytes + name_bytes <=
+               capacity_here(p->options.capacity, LIMIT_SUBSCRIPTIONS_BYTES);
 }
 
 void pubsub_reserve(struct pubsub *p, struct subscriber *s, size_t count, size_t name_bytes)

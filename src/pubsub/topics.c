@@ -95,7 +95,7 @@ static bool has_room_for_topics(const struct pubsub *p)
 {
     uint64_t each = (uint64_t)LIMIT_SUBSCRIPTIONS * (sizeof(struct topic) + 1) +
                     (uint64_t)LIMIT_SUBSCRIPTIONS_BYTES;
-    return p->topics.bytes < each * p->link_count;
+    return p->topics.bytes < capacity_of_peer(p->options.capacity, each) * p->link_count;
 }
 
 void topics_take_interest(struct pubsub *p, uint32_t node, const struct pubsub_record *r)

@@ -248,7 +248,9 @@ void queues_register(struct waits *w, uint32_t node, const struct wait_record *r
     if (old != NULL) {
         registration_destroy(w, old);
     }
-    if (wait_load_fits(w->loads[node], 1, record->name.size)) {
+    if (w->loads[node].count < capacity_of_peer(w->options.capacity, LIMIT_WAIT_KEYS) &&
+        w->loads[node].bytes + record->name.size <=
+            capacity_of_peer(w->options.capacity, LIMIT_WAIT_KEYS_BYTES)) {
         enqueue(w, node, record);
         return;
     }

@@ -212,7 +212,8 @@ bool waits_begin(struct waits *w,
     for (size_t i = 0; i < name_count; i++) {
         bytes += names[i].name.size;
     }
-    if (!wait_load_fits(w->load, name_count, bytes)) {
+    if (w->load.count + name_count > capacity_here(w->options.capacity, LIMIT_WAIT_KEYS) ||
+        w->load.bytes + bytes > capacity_here(w->options.capacity, LIMIT_WAIT_KEYS_BYTES)) {
         return false;
     }
     w->load.count += name_count;

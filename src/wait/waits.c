@@ -102,7 +102,8 @@ static enum status on_received(struct channel *c, uint32_t node, struct bytes me
     while (d.rest.size > 0) {
         (void)wait_record_decode(&d, w->options.slots->group_max);
     }
-    if (d.has_failed || !channel_is_up(c, node) || c->links[node].outbox.size > OUTBOX_BYTES_MAX) {
+    if (d.has_failed || !channel_is_up(c, node) ||
+        c->links[node].outbox.size > capacity_of_peer(w->options.capacity, OUTBOX_BYTES_MAX)) {
         return STATUS_MALFORMED;
     }
     handle_all(w, node, message);

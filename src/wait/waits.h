@@ -6,6 +6,7 @@
 #ifndef WAIT_WAITS_H
 #define WAIT_WAITS_H
 
+#include "base/capacity.h"
 #include "base/limits.h"
 #include "base/stat.h"
 #include "data/slot_table.h"
@@ -40,6 +41,7 @@ struct waits_options {
     const struct slot_table *slots;
     uint32_t node;
     uint64_t hash_seed;
+    struct capacity capacity;
     /* Looks at a name in a group that this node leads. The name may have come from any peer. */
     struct wait_available (*available)(void *owner, uint32_t group, struct bytes name);
     void *owner;

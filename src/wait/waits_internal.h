@@ -61,11 +61,6 @@ struct waits {
     struct wait_load loads[LIMIT_NODES + 1]; /* of each node's registrations here */
 };
 
-static inline bool wait_load_fits(struct wait_load load, uint64_t count, uint64_t bytes)
-{
-    return load.count + count <= LIMIT_WAIT_KEYS && load.bytes + bytes <= LIMIT_WAIT_KEYS_BYTES;
-}
-
 /* waits.c */
 /* Adds a record to a node's outbox, if there is a link to it. */
 void waits_tell(struct waits *w, uint32_t node, const struct wait_record *record);

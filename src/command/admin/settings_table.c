@@ -77,8 +77,8 @@ const struct setting setting_table[] = {
     {.name = "client-order", .type = SETTING_CHOICE, .change = SETTING_LIVE, .show = show_order,
      .choices = "strict, key", .offset = offsetof(struct settings, client_order)},
     LIVE("latency-monitor-threshold", latency_threshold_ms, 0, INT64_MAX, 0, NULL),
-    LIVE("maxclients", max_clients, 1, CLIENTS_MAX, LIMIT_DEFAULT_CONNECTIONS,
-         "this server takes no more connections than it does now"),
+    LIVE("maxclients", max_clients, 1, CLIENTS_MAX, LIMIT_CONNECTIONS,
+         "a node takes at most a million connections"),
     {.name = "notify-keyspace-events", .type = SETTING_EVENTS, .change = SETTING_LIVE,
      .offset = offsetof(struct settings, event_flags), .limit = EVENTS_MISS - 1,
      .hint = HINT_EVENTS},
@@ -581,6 +581,20 @@ static bool is_its_value(const struct setting *s,
     return is_same;
 }
 
+/* The text is that of Redis. */
+static bool has_files_for(const struct command_admin *admin,
+                          int64_t clients,
+                          char problem[SETTING_PROBLEM_BYTES])
+{
+    uint32_t most = admin->clients_max != NULL ? admin->clients_max(admin->owner) : UINT32_MAX;
+    (void)snprintf(problem,
+                   SETTING_PROBLEM_BYTES,
+                   "The operating system is not able to handle the specified number of clients, "
+                   "try with %" PRIu32,
+                   most);
+    return clients <= most;
+}
+
 bool setting_accepts(const struct setting *s,
                      const struct command_admin *admin,
                      struct bytes text,
@@ -601,7 +615,8 @@ bool setting_accepts(const struct setting *s,
     if (is_refused) {
         return fail(problem, s->hint != NULL ? s->hint : "it cannot be changed in this server");
     }
-    return true;
+    return s->offset != offsetof(struct settings, max_clients) ||
+           has_files_for(admin, *out_value, problem);
 }
 
 void setting_apply(const struct setting *s, const struct command_admin *admin, int64_t value)

@@ -527,8 +527,10 @@ static void go_on(struct acquisition *a)
         }
         a->has_failed = true;
         resp_write_errorf(&a->failure,
-                          "ERR the clients of a node may have at most %u waits",
-                          LIMIT_WAIT_KEYS);
+                          "ERR the clients of a node may have at most %u waits for every %u of "
+                          "maxclients",
+                          LIMIT_WAIT_KEYS,
+                          LIMIT_DEFAULT_CONNECTIONS);
     }
     if (a->has_failed) {
         wind_up(a);

@@ -581,9 +581,10 @@ static void fall_asleep(struct session_block *b)
     if (!begin_waiting(session, b)) {
         resp_write_errorf(&b->request->reply,
                           "ERR the clients of a node may wait for at most %u keys of %u bytes "
-                          "together; %s",
+                          "together, for every %u of maxclients; %s",
                           LIMIT_WAIT_KEYS,
                           LIMIT_WAIT_KEYS_BYTES,
+                          LIMIT_DEFAULT_CONNECTIONS,
                           is_of_pipelines(b) ? "the command has found no entry"
                                              : "the command was not executed");
         finish(b);

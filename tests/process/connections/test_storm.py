@@ -32,7 +32,7 @@ from timed_cluster import LOADED_TURN_MS_MAX, TimedCluster
 MIB = 1 << 20
 STORM_SECONDS = float(os.environ.get("STORM_SECONDS", sample_or_all(1.5, 5)))
 STORMERS = 3  # processes
-CONNECTIONS = int(os.environ.get("CONNECTIONS", 10000))  # LIMIT_CONNECTIONS in src/base/limits.h
+CONNECTIONS = int(os.environ.get("CONNECTIONS", 10000))  # the default of maxclients
 BYTES_PER_CONNECTION_MAX = 4096
 STORM_GROWTH_MAX = 96 * MIB
 BUSY_SECONDS_MAX = 3.0  # what a node may compute before it answers somebody else

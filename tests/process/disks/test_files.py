@@ -94,13 +94,15 @@ def all_keys(client):
 
 
 def take_all_connections(server):
-    """Those that the node has answered; the next one it leaves waiting."""
+    """Those that the node has answered; the next one it refuses."""
     clients = []
     while len(clients) < CLIENTS_MAX:
         client = Client(server.port, CONNECT_SECONDS)
         try:
-            check_eq(client.call("PING"), "PONG", "PING")
-        except TimeoutError:
+            reply = client.call("PING")
+        except TimeoutError:  # With very few files, none is left for a refusal.
+            reply = None
+        if reply != "PONG":
             client.close()
             break
         client.socket.settimeout(60)

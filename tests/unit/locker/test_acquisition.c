@@ -180,7 +180,8 @@ TEST(too_many_waits)
     ANSWER(WAITER(1));
     answer(OK);
     CHECK_ASKED("acquire@1 b wait;abandon@1 1;");
-    FINISH("-ERR the clients of a node may have at most 131072 waits\r\n");
+    FINISH("-ERR the clients of a node may have at most 131072 waits for every 10000 of "
+           "maxclients\r\n");
 }
 
 /* ---- interrupts ------------------------------------------------------------------------------ */
