@@ -270,6 +270,9 @@ struct pubsub *pubsub_create(const struct pubsub_options *options)
     }
     list_init(&p->subscribers);
     list_init(&p->waiters);
+    list_init(&p->fan_out.rests);
+    buf_init(&p->fan_out.channel, BUF_UNBOUNDED);
+    buf_init(&p->fan_out.text, BUF_UNBOUNDED);
     list_init(&p->work_queue.jobs);
     buf_init(&p->key, 1 + LIMIT_CHANNEL_BYTES);
     buf_init(&p->frame, BUF_UNBOUNDED);
@@ -297,6 +300,8 @@ void pubsub_destroy(struct pubsub *p)
         recent_deinit(&p->recent);
         omap_deinit(&p->subscriptions);
         buf_deinit(&p->key);
+        buf_deinit(&p->fan_out.channel);
+        buf_deinit(&p->fan_out.text);
         buf_deinit(&p->frame);
         buf_deinit(&p->outbox);
         channel_deinit(&p->channel);

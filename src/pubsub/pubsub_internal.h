@@ -23,11 +23,15 @@
 /* What the work queue has beyond this size is done at once, however long that takes. */
 #define PUBSUB_WORK_QUEUE_BYTES (64u * MIB)
 
+/* A message to a topic with more subscribers here may take several turns. */
+#define PUBSUB_FAN_OUT 1024u
+
 /* A topic exists while it has a subscriber on any node. It is the value of a row in `topics`. */
 struct topic {
     struct list link;          /* in pubsub.by_kind */
     struct list subscriptions; /* of this node's clients, oldest first */
     struct topic_name id;      /* The name is borrowed from the key of the row. */
+    struct rest *rest;         /* those of them that the fan-out has not reached, or NULL */
     uint64_t total;
     uint32_t *counts;   /* subscribers on each node, at [number - 1] */
     uint32_t node_last; /* length of `counts` */
@@ -114,6 +118,14 @@ struct work_queue {
     uint64_t steps; /* of this turn */
 };
 
+/* This is the message that has reached only some of its subscribers. The work queue waits for it.
+ */
+struct fan_out {
+    struct list rests; /* struct rest, one for each topic; empty if there is no such message */
+    struct buf channel;
+    struct buf text;
+};
+
 struct pubsub {
     struct pubsub_options options;
     struct omap topics;                    /* by kind and name */
@@ -134,6 +146,7 @@ struct pubsub {
     struct recent recent;
     struct list waiters;
     struct work_queue work_queue;
+    struct fan_out fan_out;
     struct topic *unforgotten; /* A JOB_FORGET that has begun goes on here. Otherwise it is NULL. */
     struct env_timer again;    /* forces another turn */
     struct env_timer tick;
@@ -233,8 +246,15 @@ static inline uint32_t topic_count_at(const struct topic *t, uint32_t node)
 /* subscribers.c */
 /* Ends one subscription of a subscriber that has left. Returns false after the last. */
 bool subscribers_end_next(struct pubsub *p, struct subscriptions *all);
-/* Returns the steps that it has taken. */
+/* These return the steps that they have taken. The second goes on with the fan-out of the first. */
 uint64_t subscribers_deliver(struct pubsub *p, struct topic_name channel, struct bytes text);
+uint64_t subscribers_deliver_more(struct pubsub *p);
+
+static inline bool subscribers_are_owed(const struct pubsub *p)
+{
+    return !list_is_empty(&p->fan_out.rests);
+}
+
 void subscribers_disconnect_all(struct pubsub *p);
 
 /* links.c */

@@ -5,6 +5,9 @@
 #include "protocol/resp_writer.h"
 #include "pubsub/pubsub_internal.h"
 
+/* So many subscribers are not in the CPU's caches, and a delivery takes this many times as long. */
+#define COLD_FACTOR 4u
+
 struct subscriptions {
     struct list link; /* in pubsub.subscribers; unlinked once it is dropped or has left */
     struct subscriber *subscriber;
@@ -26,6 +29,14 @@ struct subscription {
     struct pair pair;
     struct list owner_link;
     struct list topic_link;
+};
+
+/* These subscriptions of a topic have yet to get a message. Later ones are not owed it. */
+struct rest {
+    struct list link; /* in fan_out.rests */
+    struct topic *topic;
+    struct list *next; /* These two are links in topic.subscriptions. */
+    struct list *last;
 };
 
 /* ---- subscribing ----------------------------------------------------------------------------- */
@@ -102,11 +113,32 @@ void pubsub_subscribe(struct pubsub *p, struct subscriber *s, struct topic_name 
     change_interest(p, pair.topic, true);
 }
 
+static void rest_destroy(struct rest *r)
+{
+    r->topic->rest = NULL;
+    list_remove(&r->link);
+    mem_free(r);
+}
+
+static void rest_leave(struct rest *r, struct list *leaver)
+{
+    if (leaver == r->next && leaver == r->last) {
+        rest_destroy(r);
+    } else if (leaver == r->next) {
+        r->next = leaver->next;
+    } else if (leaver == r->last) {
+        r->last = leaver->prev;
+    }
+}
+
 /* Returns whether its owner has others. If not, the owner is freed too. */
 static bool end(struct pubsub *p, struct subscription *subscription)
 {
     struct pair pair = subscription->pair;
     struct topic_name topic = pair.topic->id;
+    if (pair.topic->rest != NULL) {
+        rest_leave(pair.topic->rest, &subscription->topic_link);
+    }
     list_remove(&subscription->owner_link);
     list_remove(&subscription->topic_link);
     omap_remove(&p->subscriptions, bytes_of(&pair, sizeof pair));
@@ -233,16 +265,22 @@ static void write_frame(struct buf *out,
     resp_write_bulk(out, text);
 }
 
-/* Returns the steps that it has taken. `key` is that of a key event, or NULL. */
-static uint64_t deliver(struct pubsub *p,
-                        struct topic *t,
-                        struct bytes channel,
-                        struct bytes text,
-                        const struct bytes *key)
+/*
+ * Returns the steps that it has taken, and sets r->next to NULL if nobody is left. `key` is that of
+ * a key event, or NULL.
+ */
+static uint64_t deliver_some(struct pubsub *p,
+                             struct rest *r,
+                             struct bytes channel,
+                             struct bytes text,
+                             const struct bytes *key,
+                             uint64_t steps_max)
 {
+    const struct topic *t = r->topic;
     uint64_t steps = 0;
-    list_each(link, &t->subscriptions) {
-        struct subscriptions *all = owner_of(link);
+    while (r->next != NULL && steps < steps_max) {
+        struct subscriptions *all = owner_of(r->next);
+        r->next = r->next != r->last ? r->next->next : NULL;
         steps += PUBSUB_DELIVERY_STEPS;
         if (list_is_empty(&all->link)) {
             continue;
@@ -263,6 +301,53 @@ static uint64_t deliver(struct pubsub *p,
     }
     buf_clear(&p->frame, PUBSUB_BYTES_KEPT);
     return steps;
+}
+
+/* Key events do not pass the work queue, so they cannot wait in it. */
+static uint64_t deliver(struct pubsub *p,
+                        struct topic *t,
+                        struct bytes channel,
+                        struct bytes text,
+                        const struct bytes *key)
+{
+    struct fan_out *f = &p->fan_out;
+    struct rest all = {.topic = t, .next = t->subscriptions.next, .last = t->subscriptions.prev};
+    if (list_is_empty(&t->subscriptions)) {
+        return 0;
+    }
+    if (key != NULL ||
+        (topic_count_at(t, p->options.node) <= PUBSUB_FAN_OUT && !subscribers_are_owed(p))) {
+        return deliver_some(p, &all, channel, text, key, UINT64_MAX);
+    }
+    if (!subscribers_are_owed(p)) {
+        f->channel.size = f->text.size = 0;
+        buf_append_bytes(&f->channel, channel);
+        buf_append_bytes(&f->text, text);
+    }
+    ensure(t->rest == NULL);
+    t->rest = mem_alloc(sizeof all);
+    *t->rest = all;
+    list_append(&f->rests, &t->rest->link);
+    return PUBSUB_VISIT_STEPS;
+}
+
+uint64_t subscribers_deliver_more(struct pubsub *p)
+{
+    struct fan_out *f = &p->fan_out;
+    struct rest *r = container_of(f->rests.next, struct rest, link);
+    uint64_t steps = deliver_some(p,
+                                  r,
+                                  buf_bytes(&f->channel),
+                                  buf_bytes(&f->text),
+                                  NULL,
+                                  PUBSUB_TURN_STEPS / COLD_FACTOR);
+    if (r->next == NULL) {
+        rest_destroy(r);
+    }
+    if (!subscribers_are_owed(p)) {
+        buf_clear(&f->text, PUBSUB_BYTES_KEPT);
+    }
+    return steps * COLD_FACTOR;
 }
 
 /* Nobody can refuse a key event that is too costly to match, so other patterns stay out of it. */

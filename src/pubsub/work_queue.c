@@ -41,13 +41,18 @@ static void apply(struct pubsub *p, uint32_t node, const struct pubsub_record *r
 
 static bool apply_next(struct pubsub *p, struct job *job)
 {
-    struct bytes rest = bytes_of(job->records.data + job->taken, job->records.size - job->taken);
+    struct bytes rest = job->taken > 0 ? bytes_from(buf_bytes(&job->records), job->taken)
+                                       : buf_bytes(&job->records);
     struct pubsub_record record;
-    bool is_valid = pubsub_record_take(&rest, &record);
-    ensure(is_valid);
-    apply(p, job->node, &record);
-    job->taken = job->records.size - rest.size;
-    return rest.size > 0;
+    if (subscribers_are_owed(p)) {
+        p->work_queue.steps += subscribers_deliver_more(p);
+    } else if (rest.size > 0) {
+        bool is_valid = pubsub_record_take(&rest, &record);
+        ensure(is_valid);
+        apply(p, job->node, &record);
+        job->taken = job->records.size - rest.size;
+    }
+    return rest.size > 0 || subscribers_are_owed(p);
 }
 
 /* Returns whether the job has more to do. */
@@ -126,6 +131,9 @@ void work_queue_add_record(struct pubsub *p, uint32_t node, const struct pubsub_
     if (work_queue_is_empty(b) && may_work(b)) {
         b->steps += PUBSUB_VISIT_STEPS;
         apply(p, node, r);
+        if (subscribers_are_owed(p)) {
+            work_queue_add(p, (struct job){.type = JOB_RECORDS}); /* It has only the fan-out. */
+        }
         return;
     }
     if (work_queue_is_empty(b) || !has_room(job_of(b->jobs.prev), node)) {
