@@ -99,6 +99,8 @@ struct node_options sim_env_node_options(struct sim_env *e)
         .levels_unknown = e->is_older ? LEVEL_NEWEST - e->options.older_level : 0,
         .step_work = o->has_small_steps ? pick_step_work(e) : 0,
         .piece_keys = o->piece_keys,
+        /* In a third of the runs, the few clients are treated as a crowd (SERVER-27). */
+        .active_max = e->world->seed % 3 == 0 ? 2 : 0,
         .lock_seen = on_lock_seen,
         .eviction_seen = on_eviction_seen,
         .zk_applied = on_zk_applied,

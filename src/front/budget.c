@@ -10,11 +10,19 @@
 #define OVER_BUDGET_MS 1000u
 #define OVER_BUDGET_PARTS 16u
 
-/* Pauses or resumes every connection, and schedules those that have work left. */
+/*
+ * Pauses or resumes the active connections, and schedules those that have work left. A dormant one
+ * is paused after its next read, unless there is no memory even for that.
+ */
 static void pause_or_resume_all(struct front *f)
 {
-    list_each(link, &f->server->sessions) {
-        struct connection *c = connection_of(link);
+    if (f->is_above_max) {
+        list_each(link, &f->server->sessions) {
+            session_activate(&connection_of(link)->session);
+        }
+    }
+    list_each(link, &f->server->active) {
+        struct connection *c = connection_of_active(link);
         if (f->is_over_budget) {
             connection_trim(c);
         }
@@ -80,8 +88,8 @@ static void log_exhausted(struct front *f, const struct connection *c)
 static uint64_t staying_memory(const struct front *f)
 {
     uint64_t held = server_memory(f->server);
-    list_each(link, &f->server->sessions) {
-        const struct connection *c = connection_of(link);
+    list_each(link, &f->server->active) {
+        const struct connection *c = connection_of_active(link);
         held -= c->session.is_gone ? c->session.memory : 0;
     }
     return held;
@@ -125,8 +133,8 @@ static void evict(struct front *f, struct connection *largest, connection_is_fn 
 static bool evict_stuck(struct front *f)
 {
     uint64_t held = 0;
-    list_each(link, &f->server->sessions) {
-        const struct connection *c = connection_of(link);
+    list_each(link, &f->server->active) {
+        const struct connection *c = connection_of_active(link);
         held += !c->session.is_gone && is_stuck(c) ? c->session.memory : 0;
     }
     if (held == 0 || held < front_budget(f) / OVER_BUDGET_PARTS) {

@@ -253,6 +253,7 @@ static void on_answered(struct session *session)
 {
     struct connection *c = connection_of(&session->link);
     struct server *s = session->server;
+    connection_hurry(c);
     count_memory(c);
     uint64_t held = output_waiting(&c->output) + session->reply_bytes;
     bool is_too_much = held > LIMIT_OUTPUT_BYTES ||
@@ -270,9 +271,14 @@ static void on_answered(struct session *session)
 static void on_push(struct session *session, struct bytes frame)
 {
     struct connection *c = connection_of(&session->link);
+    if (session->is_dormant) {
+        output_reserve(&c->output, frame.size); /* All of a crowd may get this at once. */
+        session_activate(session);
+    }
     session_mark_dirty(session);
     connection_uncork(c);
     if (c->output.size >= OUTPUT_PIECE_BYTES && !c->is_sending) {
+        connection_hurry(c);
         list_remove(&session->dirty_link);
         list_insert_before(c->front->unflushed.next, &session->dirty_link);
     }
@@ -308,6 +314,7 @@ static void give(struct session *session, struct buf *out_memory)
 static void on_close(struct session *session)
 {
     struct connection *c = connection_of(&session->link);
+    session_activate(session);
     if (c->zk != NULL) {
         zk_client_closed(c->zk);
     }
@@ -325,6 +332,9 @@ static void destroy(struct session *session)
         zk_client_destroy(c->zk);
     }
     connection_uncork(c);
+    if (c->front->idle_next == &session->link) {
+        c->front->idle_next = session->link.next;
+    }
     session_deinit(session);
     resp_parser_deinit(&c->parser);
     input_clear(&c->input);
@@ -355,6 +365,7 @@ static void on_read(struct env_conn *conn, struct bytes bytes)
     }
     uint64_t started_us = env_now_us(f->env);
     c->session.client.active_us = started_us;
+    connection_hurry(c);
     input_append(&c->input, bytes);
     c->outlined = (struct resp_outlined){.outline = conn->outline, .input_left = bytes.size};
     connection_take_input(c);
@@ -382,6 +393,7 @@ static void on_drained(struct env_conn *conn)
     struct connection *c = conn->owner;
     c->is_sending = false;
     c->is_stuck = false;
+    connection_hurry(c);
     c->sending_bytes = 0;
     c->session.client.active_us = env_now_us(c->front->env);
     count_memory(c);

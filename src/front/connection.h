@@ -8,6 +8,12 @@
 #include "gateway/session/session.h"
 #include "protocol/resp_parser.h"
 
+enum urgency {
+    URGENCY_LOW,
+    URGENCY_HIGH,       /* Since its last flush it has had input, a reply, or much to send. */
+    URGENCY_BACKGROUND, /* Its session's dirty_link is in front.background. */
+};
+
 struct connection {
     struct session session;
     struct front *front;
@@ -26,6 +32,7 @@ struct connection {
     uint64_t unsent_bytes;  /* undrained bytes at the last idle check */
     uint64_t stuck_bytes;   /* undrained bytes at the last check for stuck clients */
     uint64_t evicted_us;    /* time of eviction, if is_evicted */
+    enum urgency urgency;   /* Invariant: it is not high while the session is dormant. */
     bool is_in_pipeline;    /* there was more input behind the last command */
     bool is_paused;         /* the socket is not read */
     bool is_sending;        /* env_conn_write returned false: wait for drained() */
@@ -37,6 +44,12 @@ struct connection {
 static inline struct connection *connection_of(struct list *link)
 {
     return container_of(link, struct connection, session.link);
+}
+
+/* Takes a link of server.active. */
+static inline struct connection *connection_of_active(struct list *link)
+{
+    return container_of(link, struct connection, session.active_link);
 }
 
 static inline bool connection_has_unrun_input(const struct connection *c)
@@ -81,6 +94,25 @@ bool connection_is_corked(const struct connection *c);
 void connection_cork_reply(struct connection *c, const struct session_request *r);
 /* Ends the wait for the rest of a round. */
 void connection_uncork(struct connection *c);
+
+/* crowd.c */
+static inline bool front_is_crowded(const struct front *f)
+{
+    return f->server->session_count - f->server->dormant.connected > f->options.active_max;
+}
+
+/* Call this at the end of a turn that has flushed so many connections. */
+void front_find_dormant(struct front *f, unsigned flushed);
+/* Takes a dirty connection of low urgency. The first few of a turn pass, and false is returned. */
+bool connection_go_to_background(struct connection *c, unsigned *inout_passed);
+void connection_become_urgent(struct connection *c);
+
+static inline void connection_hurry(struct connection *c)
+{
+    if (c->urgency != URGENCY_HIGH) {
+        connection_become_urgent(c);
+    }
+}
 
 /* listen.c */
 MUST_CHECK enum status front_listen(struct front *f, struct error *error);

@@ -15,6 +15,10 @@ enum status front_start(struct front *f,
     *f = (struct front){.env = server->env, .server = server, .options = *options};
     list_init(&f->unflushed);
     list_init(&f->corked);
+    list_init(&f->background);
+    if (f->options.active_max == 0) {
+        f->options.active_max = SERVER_ACTIVE_CONNECTIONS;
+    }
     f->again.cb = env_timer_do_nothing;
     server->front = &connection_front;
     f->zookeeper = zk_port_create(server, &options->zookeeper);
@@ -31,7 +35,7 @@ void front_deinit(struct front *f)
 static void resume(struct session *session)
 {
     session_mark_dirty(session); /* front_flush must visit it too */
-    if (!session->is_closing) {
+    if (!session->is_closing && !session->is_dormant) {
         connection_take_input(connection_of(&session->link));
     }
 }
@@ -41,21 +45,46 @@ void front_resume(struct front *f)
     server_resume(f->server, resume);
 }
 
+/* Returns 1 if that has taken a call of the socket, and otherwise 0. */
+static unsigned flush_one(struct connection *c, struct list *flushed)
+{
+    bool may_close =
+        c->session.has_ended || c->session.client.must_close || c->session.server->is_stopping;
+    unsigned writes = c->output.size > 0 || may_close ? 1 : 0;
+    list_append(flushed, &c->session.dirty_link); /* link first, since flushing may mark it dirty */
+    c->urgency = URGENCY_LOW;
+    session_activate(&c->session);
+    connection_flush(c);
+    return writes;
+}
+
+static void flush_some(struct front *f, struct list *flushed)
+{
+    struct list *link = NULL;
+    unsigned writes = 0;
+    unsigned passed = 0;
+    list_move_all(&f->unflushed, &f->server->dirty);
+    while (writes < SERVER_TURN_WRITES && (link = list_take_first(&f->unflushed)) != NULL) {
+        struct connection *c = dirty_of(link);
+        if (c->urgency == URGENCY_HIGH || !connection_go_to_background(c, &passed)) {
+            writes += flush_one(c, flushed);
+        }
+    }
+    writes = MIN(writes, SERVER_TURN_WRITES - SERVER_BACKGROUND_WRITES);
+    while (writes < SERVER_TURN_WRITES && (link = list_take_first(&f->background)) != NULL) {
+        writes += flush_one(dirty_of(link), flushed);
+    }
+}
+
 void front_flush(struct front *f)
 {
     struct list flushed;
-    list_init(&flushed);
-    list_move_all(&f->unflushed, &f->server->dirty);
     struct list *link = NULL;
-    unsigned writes = 0;
-    while (writes < SERVER_TURN_WRITES && (link = list_take_first(&f->unflushed)) != NULL) {
-        struct connection *c = dirty_of(link);
-        list_append(&flushed, link); /* link first, since flushing may mark it dirty */
-        bool may_close = c->session.has_ended || c->session.client.must_close;
-        writes += c->output.size > 0 || may_close ? 1 : 0;
-        connection_flush(c);
-    }
-    if (!list_is_empty(&f->unflushed) || !list_is_empty(&f->server->deferred)) {
+    unsigned count = 0;
+    list_init(&flushed);
+    flush_some(f, &flushed);
+    if (!list_is_empty(&f->unflushed) || !list_is_empty(&f->background) ||
+        !list_is_empty(&f->server->deferred)) {
         env_timer_start(f->env, &f->again, 0);
     }
     f->server->steps = 0;
@@ -69,13 +98,16 @@ void front_flush(struct front *f)
         env_timer_start(f->env, &f->again, 0);
     }
     /* Which connections may continue is known only after memory has been checked. */
-    while ((link = list_take_first(&flushed)) != NULL) {
+    for (; (link = list_take_first(&flushed)) != NULL; count++) {
         struct connection *c = dirty_of(link);
         connection_pause_or_resume(c);
         if (connection_has_work(c)) {
             list_append(&f->server->dirty, link);
             env_timer_start(f->env, &f->again, 0);
         }
+    }
+    if (front_is_crowded(f)) {
+        front_find_dormant(f, count);
     }
 }
 
@@ -125,6 +157,9 @@ bool front_is_stopped(const struct front *f)
     }
     if (f->is_out_of_time) {
         return true;
+    }
+    if (!list_is_empty(&f->background)) {
+        return false; /* front_close_all would close all of them in one turn. */
     }
     list_each(link, &f->server->sessions) {
         if (!is_answered(connection_of(link))) {

@@ -16,6 +16,10 @@
 #define SERVER_STOP_LIMIT_TRIPS 24u
 /* A turn writes to, or closes, the sockets of at most this many connections. */
 #define SERVER_TURN_WRITES 64u
+/* It serves at least this many further ones in the background (crowd.c). */
+#define SERVER_BACKGROUND_WRITES 16u
+/* Beyond so many active connections, idle ones become dormant. */
+#define SERVER_ACTIVE_CONNECTIONS 2048u
 /* Replies wait at most so many milliseconds, or longer turns, for the rest of their round. */
 #define SERVER_CORK_TICKS 5u
 
@@ -44,6 +48,7 @@ struct front_options {
     struct front_cluster_ports cluster_tls;
     struct zk_port_options zookeeper;
     struct front_siblings *siblings; /* borrowed; NULL without a supervisor */
+    uint32_t active_max;             /* 0 selects SERVER_ACTIVE_CONNECTIONS */
 };
 
 struct front_listener {
@@ -63,6 +68,8 @@ struct front {
     struct front_listener listeners[6 * LIMIT_LISTEN_ADDRESSES]; /* of all six kinds */
     size_t listener_count;
     struct list unflushed;  /* dirty connections for which earlier turns had no write left */
+    struct list background; /* dirty connections whose clients wait for no reply */
+    struct list *idle_next; /* The idle check goes on at this link of server.sessions; or NULL. */
     uint64_t memory_before; /* server_memory() when over_budget_timer was started */
     struct list corked;     /* connections that wait for the rest of a round, oldest first */
     uint64_t cork_ticks;

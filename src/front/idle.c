@@ -5,6 +5,8 @@
 #include "front/connection.h"
 
 #define IDLE_CHECK_MS 1000u
+/* The check pauses for a millisecond after so many connections. */
+#define IDLE_CHECK_CONNECTIONS 512u
 
 /* Returns whether the connection's commands are waiting for the client to read earlier replies. */
 static bool keeps_us_waiting(const struct connection *c)
@@ -41,7 +43,14 @@ static void idle_due(struct env_timer *timer)
     struct front *f = container_of(timer, struct front, idle_timer);
     uint64_t timeout_us = server_settings(f->server)->client_timeout_s * SECOND_US;
     uint64_t now_us = env_now_us(f->env);
-    list_each(link, &f->server->sessions) {
+    struct list *link = f->idle_next != NULL ? f->idle_next : f->server->sessions.next;
+    f->idle_next = NULL;
+    for (unsigned count = 0; link != &f->server->sessions; link = link->next, count++) {
+        if (count == IDLE_CHECK_CONNECTIONS) {
+            f->idle_next = link;
+            env_timer_start(f->env, timer, 1);
+            return;
+        }
         struct connection *c = connection_of(link);
         note_progress(c, now_us);
         /* A ZooKeeper client has agreed on a timeout of its own. */

@@ -4,6 +4,7 @@ front_lib = static_library(
         'budget.c',
         'connection.c',
         'cork.c',
+        'crowd.c',
         'front.c',
         'idle.c',
         'input.c',

@@ -72,6 +72,17 @@ void output_append(struct output *out, struct bytes replies)
     out->size += replies.size;
 }
 
+void output_reserve(struct output *out, size_t size)
+{
+    if (list_is_empty(&out->blocks) && size > 0) {
+        struct buf *bytes = &add_block(out)->bytes;
+        bytes->size_max = size;
+        (void)buf_reserve(bytes, size);
+        bytes->size_max = BUF_UNBOUNDED;
+        out->memory += bytes->capacity;
+    }
+}
+
 void output_take(struct output *out, struct buf *reply)
 {
     if (reply->size < REPLY_LARGE_BYTES) {

@@ -24,6 +24,8 @@ void output_clear(struct output *out);
 /* Appends complete replies and leaves `reply` empty. A large buffer is taken over, not copied. */
 void output_take(struct output *out, struct buf *reply);
 void output_append(struct output *out, struct bytes replies);
+/* Gives an output without memory just so much, which is less than an append would take. */
+void output_reserve(struct output *out, size_t size);
 
 /* Returns the bytes queued after the current send. They pile up if the client does not read. */
 static inline size_t output_waiting(const struct output *out)

@@ -52,8 +52,8 @@ static void stuck_due(struct env_timer *timer)
 {
     struct front *f = container_of(timer, struct front, stuck_timer);
     uint64_t now_us = env_now_us(f->env);
-    list_each(link, &f->server->sessions) {
-        struct connection *c = connection_of(link);
+    list_each(link, &f->server->active) {
+        struct connection *c = connection_of_active(link);
         if (!c->session.is_closing && c->is_sending) {
             look_at(c, now_us);
             if (c->is_stuck) {

@@ -474,6 +474,7 @@ static void create_catalog(struct node *node)
 static enum status start_server(struct node *node, struct error *error)
 {
     struct front_options ports = {
+        .active_max = node->options.active_max,
         .listen = node->options.listen,
         .listen_also = node->options.listen_also,
         .listen_tls = node->options.listen_tls,

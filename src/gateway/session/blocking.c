@@ -286,6 +286,7 @@ static void pop_at_timeout(struct session_block *b)
     if (!acl_is_current(&s->acl, env_now_us(s->env))) {
         b->state = BLOCK_ASLEEP;
         b->is_held = s->awaits_users = true;
+        session_activate(b->request->session);
         session_wait_limit(b->request->session, router_request_timeout_ms(s->router));
     } else {
         pop(b);

@@ -47,6 +47,7 @@ static uint64_t sessions_check(const struct list *sessions)
         multi_check(session);
         messages_check(session);
         session_wait_check(session);
+        session_check_dormancy(session);
         memory += session->memory;
     }
     return memory;

@@ -60,27 +60,6 @@ static bool unblock_client(void *owner, struct client *client, const char *error
     return is_blocked;
 }
 
-void server_count_clients(const struct server *s, struct server_client_counts *out)
-{
-    struct server_client_counts counts = {0};
-    list_each(link, &s->sessions) {
-        struct session *session = session_of(link);
-        if (!session->is_closing) {
-            counts.connected++;
-            counts.waiting += session_is_waiting(session) ? 1 : 0;
-            counts.monitors += session->client.is_monitor ? 1 : 0;
-            counts.subscribers += subscriber_is_active(&session->client.subscriber) ? 1 : 0;
-            counts.watchers += session->multi.watches.count > 0 ? 1 : 0;
-            s->front->measure(session);
-            uint64_t input = session->client.input_bytes;
-            uint64_t output = s->front->unsent(session);
-            counts.input_bytes_max = MAX(counts.input_bytes_max, input);
-            counts.output_bytes_max = MAX(counts.output_bytes_max, output);
-        }
-    }
-    *out = counts;
-}
-
 /* ---- CLIENT PAUSE ---------------------------------------------------------------------------- */
 
 static void pause_clients(void *owner, uint64_t timeout_ms, bool is_all)

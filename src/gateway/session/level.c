@@ -18,8 +18,8 @@
 /* The timer keeps running, so a command that has to wait again keeps its deadline. */
 static void try_all_again(struct server *s)
 {
-    list_each(link, &s->sessions) {
-        session_wait_resume(session_of(link), AWAIT_CLUSTER);
+    list_each(link, &s->active) {
+        session_wait_resume(session_of_active(link), AWAIT_CLUSTER);
     }
     list_each(link, &s->inquiries) {
         session_wait_resume(session_of(link), AWAIT_CLUSTER);
@@ -74,8 +74,8 @@ void server_resume_ready(struct server *s)
     if (s->awaits_users && acl_is_current(&s->acl, env_now_us(s->env))) {
         s->awaits_users = false;
         try_all_again(s);
-        list_each(link, &s->sessions) {
-            session_block_release(session_of(link));
+        list_each(link, &s->active) {
+            session_block_release(session_of_active(link));
         }
     }
 }

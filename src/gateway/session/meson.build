@@ -8,6 +8,7 @@ session_lib = static_library(
         'clients.c',
         'cluster_mode.c',
         'dispatch.c',
+        'dormant.c',
         'exec.c',
         'foreign.c',
         'inquiry.c',

@@ -25,6 +25,7 @@ void server_init(struct server *s,
         s->options.buffer_memory = LIMIT_BUFFER_MEMORY_BYTES;
     }
     list_init(&s->sessions);
+    list_init(&s->active);
     list_init(&s->inquiries);
     list_init(&s->dirty);
     list_init(&s->deferred);

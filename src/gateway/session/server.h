@@ -60,6 +60,17 @@ struct pop_crowd {
         wide_period; /* In this period of the wall clock, none of them is narrow (blocking.c). */
 };
 
+/* INFO shows these counts of connections. */
+struct server_client_counts {
+    uint64_t connected;
+    uint64_t waiting; /* blocked, sleeping, postponed or waiting for the level */
+    uint64_t monitors;
+    uint64_t subscribers;
+    uint64_t watchers;
+    uint64_t input_bytes_max; /* the largest input of any connection */
+    uint64_t output_bytes_max;
+};
+
 struct server {
     const struct session_front *front; /* The front sets this before its first session. */
     struct env *env;
@@ -73,6 +84,7 @@ struct server {
     struct latency latency;
     struct command_stats command_stats;
     struct list sessions;  /* struct session */
+    struct list active;    /* those of them that are not dormant (dormant.c) */
     struct list inquiries; /* struct session that are no clients */
     struct list dirty;     /* sessions that the front has to visit in this turn */
     struct list deferred;  /* connections whose input waits for a turn with steps left, in order */
@@ -85,6 +97,7 @@ struct server {
     struct buf monitor_line;   /* scratch for the next MONITOR line */
     struct list free_requests; /* struct session_request, for reuse */
     uint64_t free_request_count;
+    struct server_client_counts dormant;
     uint64_t session_count;
     uint64_t sessions_begun;
     uint64_t memory;       /* Invariant: this is the sum of session.memory. */
@@ -115,17 +128,6 @@ struct server {
     uint64_t keyed_requests;    /* estimated from the same samples */
     uint64_t crossing_requests; /* those of them with keys in several groups */
     struct acl acl;             /* The catalog keeps this current. */
-};
-
-/* INFO shows these counts of connections. */
-struct server_client_counts {
-    uint64_t connected;
-    uint64_t waiting; /* blocked, sleeping, postponed or waiting for the level */
-    uint64_t monitors;
-    uint64_t subscribers;
-    uint64_t watchers;
-    uint64_t input_bytes_max; /* the largest input of any connection */
-    uint64_t output_bytes_max;
 };
 
 /*
@@ -180,7 +182,7 @@ const struct settings *server_settings(const struct server *s);
 uint64_t server_memory(const struct server *s);
 uint64_t server_memory_max(const struct server *s);
 
-/* Counts by visiting every connection. */
+/* Counts by visiting the active sessions. */
 void server_count_clients(const struct server *s, struct server_client_counts *out);
 
 /* Ends all blocking pops. Returns true if other commands get SERVER_GRACE_MS before server_stop. */

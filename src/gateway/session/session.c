@@ -18,6 +18,10 @@ void session_init(struct session *session, struct server *s, const char *peer, c
     router_pipeline_init(&session->pipeline);
     session_multi_init(&session->multi);
     list_init(&session->requests);
+    list_init(&session->active_link);
+    if (!session->is_inquiry) {
+        list_append(&s->active, &session->active_link);
+    }
     list_init(&session->dirty_link);
     list_init(&session->wait.link);
     list_init(&session->monitor_link);
@@ -34,6 +38,8 @@ void session_deinit(struct session *session)
     list_drain(link, &session->requests) {
         session_request_destroy(session_request_of(link));
     }
+    session_activate(session);
+    list_remove(&session->active_link);
     s->memory -= session->memory;
     s->session_count -= session->is_inquiry ? 0 : 1;
     list_remove(&session->link);

@@ -72,8 +72,17 @@ struct session_sampled {
     bool writes;
 };
 
+/* INFO counts the sessions by these. */
+struct session_traits {
+    bool waits;
+    bool monitors;
+    bool subscribes;
+    bool watches;
+};
+
 struct session {
     struct list link;         /* server.sessions, or server.inquiries */
+    struct list active_link;  /* server.active, unless it is dormant or an inquiry */
     struct list dirty_link;   /* server.dirty, or a list of the front */
     struct list monitor_link; /* server.monitors */
     struct server *server;
@@ -101,6 +110,8 @@ struct session {
     uint64_t taken_us;    /* The front sets this to the time before it offers commands. */
     struct session_wait wait;
     struct session_deadline deadline;
+    struct session_traits dormant_as;
+    bool is_dormant;
     bool is_inquiry;       /* no client, and so in no list or figure of clients (inquiry.h) */
     bool is_foreign;       /* a ZooKeeper client (foreign.h) */
     bool is_cut;           /* a final error was queued; all further replies are dropped */
@@ -199,6 +210,25 @@ static inline bool session_is_queued(const struct session *session)
 void session_count_memory(struct session *session, uint64_t front_bytes);
 /* Call this for a dirty session before its output is sent. It may close the session. */
 void session_end_turn(struct session *session);
+
+/* ---- dormancy -------------------------------------------------------------------------------- */
+
+bool session_may_be_dormant(const struct session *session);
+void session_make_dormant(struct session *session);
+void session_end_dormancy(struct session *session);
+void session_check_dormancy(const struct session *session);
+
+static inline void session_activate(struct session *session)
+{
+    if (session->is_dormant) {
+        session_end_dormancy(session);
+    }
+}
+
+static inline struct session *session_of_active(struct list *link)
+{
+    return container_of(link, struct session, active_link);
+}
 
 /* ---- ending ---------------------------------------------------------------------------------- */
 
