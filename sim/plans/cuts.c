@@ -10,6 +10,8 @@
 
 #define DATABASE 12u
 #define OTHERS_DATABASE "11"
+#define OTHERS_NUMBER 11u
+#define PARTIAL_BACKUPS 2u
 /* A write takes some time by itself, and slow probes raise the bound a little. */
 #define PAUSE_US_MAX (2 * TXN_CUT_HOLD_MS * MS_US)
 #define THINK_US_MAX (80 * MS_US)
@@ -78,9 +80,25 @@ static void run_writer(void *ctx)
 }
 
 /* The moment is after the last write in the cut was sent, and before the next is acknowledged. */
+struct moment {
+    uint64_t earliest_us;
+    uint64_t latest_us;
+};
+
+static void narrow(struct moment *m, const struct cuts_client *writer, uint64_t keys)
+{
+    const struct write *last = keys > 0 ? write_of(writer, keys - 1) : NULL;
+    const struct write *next = write_of(writer, keys);
+    m->earliest_us = MAX(m->earliest_us, last != NULL ? last->sent_us : 0);
+    m->latest_us = MIN(m->latest_us, next != NULL ? next->acknowledged_us : UINT64_MAX);
+    if (m->earliest_us > m->latest_us) {
+        world_fail(writer->tool.world, "a cut has its groups at different moments");
+    }
+}
+
 static void judge_cut(struct cuts_story *s, struct bytes reply, uint64_t earliest_us)
 {
-    uint64_t latest_us = UINT64_MAX;
+    struct moment moment = {earliest_us, UINT64_MAX};
     if (group_count(s) > 1) {
         (void)asker_take(&reply);
     }
@@ -88,18 +106,7 @@ static void judge_cut(struct cuts_story *s, struct bytes reply, uint64_t earlies
         struct decoder d = decoder_of(asker_take(&reply).text);
         struct cut_summary summary = cut_summary_decode(&d);
         ensure(decoder_is_done(&d) && summary.name.group == i + 1);
-        uint64_t keys = summary.keys[DATABASE];
-        const struct write *last = keys > 0 ? write_of(&s->writers[i], keys - 1) : NULL;
-        const struct write *next = write_of(&s->writers[i], keys);
-        if (last != NULL && last->sent_us > earliest_us) {
-            earliest_us = last->sent_us;
-        }
-        if (next != NULL && next->acknowledged_us < latest_us) {
-            latest_us = next->acknowledged_us;
-        }
-    }
-    if (earliest_us > latest_us) {
-        world_fail(&s->run->world, "a cut has its groups at different moments");
+        narrow(&moment, &s->writers[i], summary.keys[DATABASE]);
     }
 }
 
@@ -119,19 +126,41 @@ static void run_cutter(void *ctx)
     }
 }
 
+static bool is_lost(const struct cuts_story *s, uint32_t group)
+{
+    return (s->lost & 1u << group) != 0;
+}
+
+/* While groups are lost, it writes other keys, in the others. */
+static void write_rival(struct cuts_story *s, struct buf *text)
+{
+    const char *suffix = s->lost != 0 ? "h" : "";
+    unsigned watched = 0;
+    while (watched + 1 < group_count(s) && is_lost(s, watched + 1)) {
+        watched++;
+    }
+    s->rival_value++;
+    buf_clear(text, SIZE_MAX);
+    /* A watched key keeps the transactions from being combined. */
+    buf_printf(text,
+               "SELECT %u\nWATCH {%u}still\nMULTI\nMSET",
+               OTHERS_NUMBER,
+               s->writers[watched].tag);
+    for (uint32_t i = 0; i < group_count(s); i++) {
+        if (!is_lost(s, i + 1)) {
+            buf_printf(text, " {%u}%s %u", s->writers[i].tag, suffix, s->rival_value);
+        }
+    }
+    buf_append_text(text, "\nEXEC\n");
+}
+
 static void run_rival(void *ctx)
 {
     struct cuts_client *c = ctx;
-    struct buf text;
-    buf_init(&text, SIZE_MAX / 2);
-    /* A watched key keeps the transactions from being combined. */
-    buf_append_text(&text, "SELECT " OTHERS_DATABASE "\nWATCH still\nMULTI\nMSET");
-    for (uint32_t i = 0; i < group_count(c->story); i++) {
-        buf_printf(&text, " {%u} v", c->story->writers[i].tag);
-    }
-    buf_append_text(&text, "\nEXEC\n");
+    struct buf text = buf_empty(BUF_UNBOUNDED);
     while (goes_on(c, TICK_US)) {
         if (c->story->has_rivals) {
+            write_rival(c->story, &text);
             (void)tool_ask(&c->tool, buf_bytes(&text), 5);
         }
     }
@@ -149,6 +178,96 @@ static void run_scripter(void *ctx)
             tool_turn_to(&c->tool, c->story->script_gateway);
             (void)tool_ask(&c->tool, bytes_of_text(text), 2);
         }
+    }
+}
+
+/* ---- partial backups ------------------------------------------------------------------------- */
+
+static bool is_in_doubt(const struct backup_manifest *m, struct bytes key)
+{
+    struct bytes locks = doubts_listed(&m->doubts);
+    for (struct txn_lock l; txn_lock_next(&locks, &l);) {
+        if (l.database == OTHERS_NUMBER && (l.is_database || bytes_equal(l.key, key))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns 0 if the key is absent. */
+static int64_t number_in(struct image *image, uint8_t database, const char *verb, const char *key)
+{
+    char text[2 * COMMAND_BYTES];
+    (void)snprintf(text, sizeof text, "%s %s\n", verb, key);
+    struct bytes reply = image_run(image, database, bytes_of_text(text));
+    struct resp_value v = asker_take(&reply);
+    return v.type == RESP_TYPE_INTEGER || bytes_to_i64(v.text, &v.integer) ? v.integer : 0;
+}
+
+static void judge_rivals(struct cuts_story *s,
+                         const struct backup_manifest *m,
+                         struct image *image,
+                         const char *suffix)
+{
+    int64_t common = -1;
+    for (const struct cuts_client *c = s->writers; c < s->writers + group_count(s); c++) {
+        char key[COMMAND_BYTES];
+        (void)snprintf(key, sizeof key, "{%u}%s", c->tag, suffix);
+        bool is_there = backup_manifest_range(m, slot_of_key(bytes_of_text(key))) != NULL;
+        bool is_doubted = is_in_doubt(m, bytes_of_text(key));
+        if (is_there == is_lost(s, c->group) || m->has_catalog == is_lost(s, 0)) {
+            world_fail(&s->run->world, "a partial backup lacks other groups than the lost ones");
+        } else if (is_doubted && suffix[0] != '\0' && m->has_catalog && !s->has_scripts) {
+            world_fail(&s->run->world, "a transaction of healthy groups is in doubt");
+        } else if (is_there && !is_doubted) {
+            int64_t value = number_in(image, OTHERS_NUMBER, "GET", key);
+            if (common >= 0 && value != common) {
+                world_fail(&s->run->world, "a partial backup has half a transaction");
+            }
+            common = value;
+        }
+    }
+}
+
+static void judge_partial(struct cuts_story *s, struct backup_file *file, struct moment moment)
+{
+    struct image image;
+    struct backup_reader *reader = NULL;
+    image_init(&image);
+    if (backup_file_read(file, &s->saver.tool, &image) &&
+        backup_reader_open(&file->memory.source, file->secret, &reader, NULL) == STATUS_OK) {
+        judge_rivals(s, backup_reader_manifest(reader), &image, "");
+        judge_rivals(s, backup_reader_manifest(reader), &image, "h");
+    }
+    for (const struct cuts_client *c = s->writers; c < s->writers + group_count(s); c++) {
+        char key[COMMAND_BYTES];
+        unsigned next = 0;
+        do {
+            (void)snprintf(key, sizeof key, "{%u}%u", c->tag, next++);
+        } while (number_in(&image, DATABASE, "EXISTS", key) == 1);
+        if (!is_lost(s, c->group)) {
+            narrow(&moment, c, next - 1);
+        }
+    }
+    backup_reader_close(reader);
+    image_deinit(&image);
+}
+
+static void run_saver(void *ctx)
+{
+    struct cuts_client *c = ctx;
+    struct world *w = c->tool.world;
+    bool is_any_left = (c->story->lost | 1u) != (2u << group_count(c->story)) - 1;
+    for (unsigned i = 0; i < PARTIAL_BACKUPS && !tool_must_end(&c->tool); i++) {
+        struct backup_file file = {.may_be_partial = true};
+        struct moment moment = {w->now_us, UINT64_MAX};
+        backup_memory_init(&file.memory, "partial");
+        if (backup_file_take(&file, &c->tool) == STATUS_OK) {
+            judge_partial(c->story, &file, moment);
+        } else if (is_any_left) {
+            world_fail(w, "a partial backup fails: %s", c->tool.link.error.text);
+        }
+        backup_memory_deinit(&file.memory);
     }
 }
 
@@ -312,6 +431,35 @@ static unsigned find_tag(const struct slot_table *slots, uint32_t group)
     return tag;
 }
 
+static void lose_groups(struct cuts_story *s)
+{
+    struct run *r = s->run;
+    uint32_t group = (uint32_t)prng_between(&r->prng, 1, group_count(s));
+    unsigned a = pick_voter(r, group, s->gateway);
+    unsigned b = pick_voter(r, group, a);
+    s->has_rivals = true;
+    s->has_scripts = prng_below(&r->prng, 4) == 0;
+    s->script_gateway = a;
+    aim(r, a);
+    excuse_groups(s, a, b);
+    for (uint32_t g = 0; g <= group_count(s); g++) {
+        int margin = 0;
+        for (unsigned node = 0; node < r->plan.nodes; node++) {
+            margin += is_voter(r, g, node) * (node == a || node == b ? -1 : 1);
+        }
+        s->lost |= margin <= 0 ? 1u << g : 0;
+    }
+    world_trace(&r->world, "cuts: the groups 0x%x are lost", (unsigned)s->lost);
+    strike(&r->nodes[a], HARM_LOST_GROUP, 0);
+    strike(&r->nodes[b], HARM_LOST_GROUP, 0);
+    start(s, &s->saver, "saver", run_saver);
+    finish(&s->saver);
+    s->has_rivals = s->has_scripts = false;
+    sim_env_release(&r->nodes[a]);
+    sim_env_release(&r->nodes[b]);
+    await_cuts(s);
+}
+
 static void tell(struct cuts_story *s)
 {
     struct run *r = s->run;
@@ -329,6 +477,9 @@ static void tell(struct cuts_story *s)
         s->gateway = run_pick_node(r);
         do_harm(s, harm, prng_chance(&r->prng, LONG_HARM_PER_MILLE) ? LONG_HARM_US : us);
         await_cuts(s);
+    }
+    if (!r->world.is_failed) {
+        lose_groups(s);
     }
 }
 

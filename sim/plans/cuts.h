@@ -3,6 +3,9 @@
  * hang. Each group has a writer that adds one key after the other. Where the group is healthy, no
  * write may take much longer than the cut's bound (BACKUP-7). And the counts of keys that a cut
  * reports must all have been true at one moment (BACKUP-8).
+ *
+ * At the end some groups lose their majority amid transactions, and partial backups are taken. They
+ * must show one moment too, and have half a transaction only in their keys in doubt (BACKUP-12).
  */
 #ifndef SIM_PLANS_CUTS_H
 #define SIM_PLANS_CUTS_H
@@ -29,8 +32,11 @@ struct cuts_story {
     struct cuts_client rivals[CUTS_RIVALS]; /* They all want the same keys, one in each group. */
     struct cuts_client scripter;
     struct cuts_client cutter;
+    struct cuts_client saver;
+    uint32_t lost;    /* a bit for each group that lacks a majority during the partial backups */
     unsigned gateway; /* the machine of the cutter */
     unsigned script_gateway;
+    unsigned rival_value;
     unsigned cuts_used;
     unsigned cuts_failed;
     bool has_rivals;

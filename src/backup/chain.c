@@ -72,7 +72,8 @@ static enum status find_base(struct backup_chain *c, struct file *f, struct erro
 {
     for (struct file *other = c->files; other < c->files + c->count; other++) {
         /* A rescued file may have versions that its cluster has later given to other values. */
-        if (is_same_id(other->manifest->id, f->manifest->base) && !other->manifest->is_rescued) {
+        if (is_same_id(other->manifest->id, f->manifest->base) &&
+            backup_manifest_is_whole(other->manifest)) {
             f->base = other;
             other->is_base = true;
             return STATUS_OK;
@@ -86,13 +87,13 @@ static enum status find_base(struct backup_chain *c, struct file *f, struct erro
                      backup_id_text(f->manifest->base).text);
 }
 
-/* The files that are not rescued must form one line, from a tip down to a full backup. */
+/* The files that are whole must form one line, from a tip down to a full backup. */
 static enum status check_line(const struct backup_chain *c, struct error *error)
 {
     const struct file *tip = NULL;
     size_t unvisited = 0;
     for (const struct file *f = c->files; f < c->files + c->count; f++) {
-        if (f->manifest->is_rescued) {
+        if (!backup_manifest_is_whole(f->manifest)) {
             continue;
         }
         unvisited++;
@@ -141,7 +142,7 @@ static int signs_of_later(const struct backup_manifest *rescued,
                           const struct backup_manifest *backup)
 {
     const struct backup_origin *o = &rescued->origin;
-    if (o->witness_operations == 0 || backup->is_rescued) {
+    if (o->witness_operations == 0 || !backup_manifest_is_whole(backup)) {
         return 1;
     }
     uint64_t cut = backup_manifest_range(backup, o->witness_slot)->operations;
@@ -225,6 +226,8 @@ static void summarize(struct backup_summary *sum, const struct backup_manifest *
     }
     memcpy(sum->cluster, m->cluster, sizeof sum->cluster);
     sum->is_rescued |= m->is_rescued;
+    sum->is_partial |= m->is_partial;
+    sum->doubts += m->doubts.count;
     sum->level = (uint8_t)MAX(sum->level, m->level);
     for (uint32_t i = 0; i < m->range_count; i++) {
         sum->operations = MAX(sum->operations, m->ranges[i].operations);

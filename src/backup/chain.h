@@ -3,8 +3,9 @@
  * records, and then objects with their pages, in order. It never yields UNCHANGED.
  *
  * The files, in any order, are a full backup with the incremental ones that lead from it to the
- * latest, or rescued files, or both. Each slot comes from the file that has its highest operation
- * counter, and the catalog from the one with the latest state of the metadata group (FILE-6).
+ * latest, or rescued and partial files, or both. Each slot comes from the file that has its highest
+ * operation counter, and the catalog from the one with the latest state of the metadata group
+ * (FILE-6).
  *
  * Errors are those of backup/reader.h, and INVALID for files that do not belong together.
  */
@@ -24,6 +25,8 @@ struct backup_summary {
     uint64_t operations;
     uint8_t level;
     bool is_rescued; /* One of the files is. */
+    bool is_partial; /* likewise */
+    uint64_t doubts; /* of all files */
     bool has_catalog;
     const char *catalog_file; /* the name of its source */
     struct backup_settings settings;

@@ -7,6 +7,20 @@
 #define RANGE_BYTES 20u
 #define TAIL_BYTES 39u /* without the limit */
 
+enum kind {
+    KIND_WHOLE,
+    KIND_RESCUED,
+    KIND_PARTIAL, /* from LEVEL_HOSTS */
+};
+
+static enum kind kind_of(const struct backup_manifest *m)
+{
+    if (m->is_partial) {
+        return KIND_PARTIAL;
+    }
+    return m->is_rescued ? KIND_RESCUED : KIND_WHOLE;
+}
+
 bool backup_manifest_is_incremental(const struct backup_manifest *m)
 {
     static const uint8_t none[BACKUP_ID_BYTES];
@@ -65,7 +79,7 @@ void backup_manifest_append(struct buf *out, const struct backup_manifest *m)
     ensure(m->range_count <= LIMIT_GROUPS);
     struct encoder e = encoder_append(out, HEAD_BYTES + (size_t)m->range_count * RANGE_BYTES);
     encode_u8(&e, level_of_reader(m));
-    encode_u8(&e, m->is_rescued);
+    encode_u8(&e, (uint8_t)kind_of(m));
     encode_u8(&e, m->has_catalog);
     encode_u8(&e, m->depth);
     encode_bytes(&e, bytes_of(m->id, sizeof m->id));
@@ -82,6 +96,9 @@ void backup_manifest_append(struct buf *out, const struct backup_manifest *m)
     ensure(e.room == 0);
     if (level_of_reader(m) >= LEVEL_RESTORED_SETTINGS) {
         append_tail(out, m);
+    }
+    if (m->is_partial) {
+        doubts_append(out, &m->doubts);
     }
 }
 
@@ -135,7 +152,10 @@ enum status backup_manifest_decode(struct bytes bytes,
                          m->level,
                          LEVEL_NEWEST);
     }
-    m->is_rescued = decode_bool(&d);
+    uint8_t kind = decode_u8(&d);
+    decoder_require(&d, kind <= (m->level >= LEVEL_HOSTS ? KIND_PARTIAL : KIND_RESCUED));
+    m->is_rescued = kind == KIND_RESCUED;
+    m->is_partial = kind == KIND_PARTIAL;
     m->has_catalog = decode_bool(&d);
     m->depth = decode_u8(&d);
     decode_into(&d, m->id, sizeof m->id);
@@ -145,7 +165,11 @@ enum status backup_manifest_decode(struct bytes bytes,
     decoder_require(&d, m->time_ms <= INT64_MAX);
     decode_ranges(&d, m);
     decode_tail(&d, m);
-    if (m->is_rescued) {
+    m->doubts.count = m->doubts.size = 0;
+    if (m->is_partial) {
+        doubts_decode(&d, &m->doubts);
+    }
+    if (!backup_manifest_is_whole(m)) {
         decoder_require(&d, !backup_manifest_is_incremental(m));
     } else {
         decoder_require(&d, m->has_catalog && backup_manifest_slots(m) == SLOT_COUNT);

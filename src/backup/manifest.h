@@ -4,6 +4,7 @@
 
 #include "data/row.h"
 #include "evict/settings.h"
+#include "format/partial_cut.h"
 
 #define BACKUP_ID_BYTES 16u
 /* All files of a chain are read at once, so no more incremental ones may follow a full backup. */
@@ -40,13 +41,21 @@ struct backup_manifest {
     uint8_t level;    /* A cluster needs this level to hold the records. */
     uint8_t depth;    /* So many backups lie below it in its chain. */
     bool is_rescued;  /* It may lack acknowledged writes, and even slots. */
-    bool has_catalog; /* This is false only if a rescue has found no copy of the metadata group. */
+    bool is_partial;  /* It lacks the groups that had no majority. */
+    bool has_catalog; /* Only such files may lack the metadata group. */
     /* Files from before LEVEL_RESTORED_SETTINGS have zeros in these two. */
     struct backup_origin origin;
     struct backup_settings settings;
     uint32_t range_count;
     struct backup_range ranges[LIMIT_GROUPS]; /* ascending and disjoint */
+    struct doubts doubts;                     /* none unless it is partial */
 };
+
+/* Only a whole backup can be incremental, or the base of one that is. */
+static inline bool backup_manifest_is_whole(const struct backup_manifest *m)
+{
+    return !m->is_rescued && !m->is_partial;
+}
 
 bool backup_manifest_is_incremental(const struct backup_manifest *m);
 /* Returns NULL if the backup lacks the slot. */

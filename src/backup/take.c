@@ -25,6 +25,8 @@
  * It costs no memory: the node answers only as fast as TCP takes the replies.
  */
 #define PULLS_AHEAD 32u
+/* An error shows so much of the list of lost groups. */
+#define LOST_SHOWN_BYTES 80u
 
 struct take {
     struct client_link *link;
@@ -36,6 +38,7 @@ struct take {
     struct buf records;                      /* received, and not written yet */
     struct backup_versions versions;
     uint64_t script_cursor;
+    struct buf lost; /* the groups that have failed the last probe, as the cluster lists them */
     struct cut_request request; /* Its position is valid only in `encoded`. */
     struct buf encoded;
     struct cut_reply reply; /* the last; its key is not kept */
@@ -83,6 +86,67 @@ static enum status begin(struct take *t)
     return STATUS_OK;
 }
 
+static enum status refuse_lost(struct take *t, bool is_any_left)
+{
+    struct bytes shown = buf_bytes(&t->lost);
+    while (shown.size > LOST_SHOWN_BYTES ||
+           (shown.size < t->lost.size && shown.data[shown.size - 1] != ',')) {
+        shown.size--;
+    }
+    bool is_one = memchr(shown.data, ',', shown.size) == NULL;
+    return error_set(&t->link->error,
+                     STATUS_BUSY,
+                     "%s %.*s%s %s no majority; %s",
+                     is_one ? "group" : "the groups",
+                     (int)shown.size,
+                     (const char *)shown.data,
+                     shown.size < t->lost.size ? "..." : "",
+                     is_one ? "has" : "have",
+                     is_any_left
+                         ? "`dougong backup FILE --partial` saves the others"
+                         : "no group of data is left for --partial, so see `dougong doctor`");
+}
+
+/*
+ * Groups count as lost if they fail two probes in a row. The second goes through another node if
+ * there is one, because the first may be the one that is cut off.
+ */
+static enum status probe(struct take *t)
+{
+    struct client_reply reply;
+    struct resp_value count;
+    struct resp_value list;
+    enum status s = client_call(t->link, &reply, NULL, "BACKUP PROBE %" PRIu64, t->id);
+    t->manifest.is_partial = false;
+    t->manifest.has_catalog = true;
+    if (s != STATUS_OK) {
+        return client_last_error(t->link, s) == CLIENT_SYNTAX ? STATUS_OK : s; /* an older build */
+    }
+    if (resp_value_read(&reply.rest, &count) != STATUS_OK ||
+        resp_value_read(&reply.rest, &list) != STATUS_OK) {
+        return client_refuse_reply(t->link);
+    }
+    struct lost_groups lost = lost_groups_of(list.text);
+    struct lost_groups before = lost_groups_of(buf_bytes(&t->lost));
+    bool is_confirmed = true;
+    for (size_t i = 0; i < sizeof lost.bits; i++) {
+        is_confirmed = is_confirmed && (lost.bits[i] & ~before.bits[i]) == 0;
+    }
+    buf_clear(&t->lost, SIZE_MAX);
+    buf_append_bytes(&t->lost, list.text);
+    if (lost.count == 0) {
+        return STATUS_OK;
+    }
+    t->manifest.is_partial = true;
+    t->manifest.has_catalog = !lost_groups_has(&lost, 0);
+    bool is_any_left = lost.count < count.integer + (t->manifest.has_catalog ? 0 : 1);
+    if (is_confirmed && is_any_left && t->options.may_be_partial) {
+        return STATUS_OK;
+    }
+    t->retry.is_hopeless = is_confirmed;
+    return refuse_lost(t, is_any_left);
+}
+
 static int compare_slots(const void *left, const void *right)
 {
     const struct cut_summary *a = left;
@@ -95,7 +159,11 @@ static enum status freeze(struct take *t)
 {
     struct client_reply reply;
     uint64_t start_ms = t->link->now_ms(t->link);
-    enum status s = client_call(t->link, &reply, NULL, "CUT %" PRIu64, t->id);
+    struct bytes lost = buf_bytes(&t->lost);
+    enum status s = t->manifest.is_partial
+                        ? client_call(t->link, &reply, &lost, "PARTIALCUT %" PRIu64, t->id)
+                        : client_call(t->link, &reply, NULL, "CUT %" PRIu64, t->id);
+    t->manifest.doubts.count = t->manifest.doubts.size = 0;
     if (s == STATUS_BUSY) {
         uint64_t took_ms = t->link->now_ms(t->link) - start_ms;
         uint64_t held_ms = MIN(took_ms, TXN_CUT_HOLD_MS);
@@ -112,6 +180,9 @@ static enum status freeze(struct take *t)
     for (int64_t i = 0; is_good && i < count; i++) {
         is_good = !is_array || resp_value_read(&reply.rest, &v) == STATUS_OK;
         struct decoder d = decoder_of(v.text);
+        if (t->manifest.is_partial) {
+            doubts_decode(&d, &t->manifest.doubts);
+        }
         t->groups[i] = cut_summary_decode(&d);
         is_good = is_good && decoder_is_done(&d);
     }
@@ -130,7 +201,11 @@ static enum status cut(void *context)
     struct backup_catalog before = {0};
     struct backup_catalog after = {0};
     buf_clear(&t->records, SIZE_MAX);
-    enum status s = begin(t);
+    enum status s = probe(t);
+    s = s == STATUS_OK ? begin(t) : s;
+    if (s == STATUS_OK && !t->manifest.has_catalog) {
+        return freeze(t);
+    }
     s = s == STATUS_OK ? backup_catalog_read(t->link, &before, &t->records) : s;
     s = s == STATUS_OK ? freeze(t) : s;
     s = s == STATUS_OK ? backup_settings_read(t->link, &t->manifest) : s;
@@ -149,7 +224,6 @@ static enum status write_manifest(struct take *t)
         memcpy(m->base, t->options.base->id, BACKUP_ID_BYTES);
         m->depth = (uint8_t)(t->options.base->depth + 1);
     }
-    m->has_catalog = true;
     for (uint32_t i = 0; i < m->range_count; i++) {
         const struct cut_summary *g = &t->groups[i];
         m->ranges[i] = (struct backup_range){g->operations, g->time_ms, g->slots};
@@ -372,7 +446,7 @@ static enum status run(struct take *t)
     enum status s = client_connect(&t->retry);
     s = s == STATUS_OK ? client_persist(&t->retry, cut, t) : s;
     s = s == STATUS_OK ? write_manifest(t) : s;
-    s = s == STATUS_OK ? copy_catalog(t) : s;
+    s = s == STATUS_OK && t->manifest.has_catalog ? copy_catalog(t) : s;
     for (; s == STATUS_OK && t->section < section_count(t); t->section++) {
         if (keys_of(t, t->section) > 0) {
             s = copy_section(t);
@@ -429,6 +503,11 @@ enum status backup_take(struct client_link *link,
                          STATUS_INVALID,
                          "the file of --since comes from a rescue; take a full backup");
     }
+    if (options->base != NULL && options->base->is_partial) {
+        return error_set(&link->error,
+                         STATUS_INVALID,
+                         "the file of --since is a partial backup; name a whole one");
+    }
     if (options->base != NULL && options->base->depth >= BACKUP_DEPTH_MAX) {
         return error_set(&link->error,
                          STATUS_TOO_LARGE,
@@ -448,12 +527,14 @@ enum status backup_take(struct client_link *link,
     t->id = id_of(options);
     buf_init(&t->records, BACKUP_RECORD_BYTES_MAX + CUT_CHUNK_BYTES_MAX);
     buf_init(&t->encoded, BUF_UNBOUNDED);
+    buf_init(&t->lost, BUF_UNBOUNDED);
     backup_versions_init(&t->versions, options->versions);
     enum status s = run(t);
     end(t, s == STATUS_OK);
     backup_versions_deinit(&t->versions);
     buf_deinit(&t->records);
     buf_deinit(&t->encoded);
+    buf_deinit(&t->lost);
     mem_free(t);
     return s;
 }

@@ -14,6 +14,7 @@ struct backup_take_options {
     uint32_t chunk_bytes;               /* 0 for the default; at most CUT_CHUNK_BYTES_MAX */
     uint32_t pulls_ahead; /* 0 for the default; 1 names each position, as older tools do */
     uint32_t patience_ms; /* A step is repeated for so long; 0 for the default. */
+    bool may_be_partial;  /* Groups without a majority are left out. There must be no base. */
 };
 
 /*

@@ -114,6 +114,11 @@ enum status backup_writer_finish(struct backup_writer *w, struct error *error)
     return flush(w, BACKUP_FRAME_TRAILER, error);
 }
 
+const struct backup_manifest *backup_writer_manifest(const struct backup_writer *w)
+{
+    return &w->manifest;
+}
+
 const struct backup_counts *backup_writer_counts(const struct backup_writer *w)
 {
     return &w->tally.counts;

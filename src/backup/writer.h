@@ -35,6 +35,8 @@ MUST_CHECK enum status backup_writer_add(struct backup_writer *w,
                                          struct error *error);
 MUST_CHECK enum status backup_writer_finish(struct backup_writer *w, struct error *error);
 
+/* It is valid after backup_writer_begin. */
+const struct backup_manifest *backup_writer_manifest(const struct backup_writer *w);
 const struct backup_counts *backup_writer_counts(const struct backup_writer *w);
 
 #endif

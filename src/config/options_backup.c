@@ -31,6 +31,9 @@ enum status options_parse_backup(struct command_line *line, struct options_backu
         return options_refuse(&line->error,
                               "one FILE only; --since names the base of an incremental backup");
     }
+    if (o->may_be_partial && (o->verifies || o->since != NULL)) {
+        return options_refuse(&line->error, "--partial goes with neither --since nor --verify");
+    }
     if (o->verifies && o->since != NULL) {
         return options_refuse(&line->error,
                               "--verify needs no --since; list the base before the other files");

@@ -21,6 +21,7 @@ struct options_backup {
     struct options_paths files; /* exactly one, unless it verifies */
     const char *since;
     const char *key_file;
+    bool may_be_partial;
     bool verifies;
 };
 

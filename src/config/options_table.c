@@ -554,6 +554,9 @@ const struct option options_backup_table[] = {
      .help = "leave out the values that have not changed since this earlier backup."},
     {"--key-file", "FILE", OPTION_TEXT, offsetof(struct options_backup, key_file),
      .help = encrypt_help},
+    {"--partial", NULL, OPTION_FLAG, offsetof(struct options_backup, may_be_partial),
+     .help = "leave out the groups that have lost their majority, instead of failing. FILE must\n"
+             "not exist yet."},
     {"--verify", NULL, OPTION_FLAG, offsetof(struct options_backup, verifies),
      .help = "check one or more existing backups instead, without a cluster."},
     CONNECT_OPTIONS(options_backup),
@@ -572,7 +575,7 @@ const struct option options_restore_table[] = {
              "so that the leases of the old cluster can lapse. Without FILE it shortens the delay\n"
              "that is in force, and 0 lifts it"},
     {"--accept-loss", NULL, OPTION_FLAG, offsetof(struct options_restore, accepts_loss),
-     .help = "go on even if a rescued backup lacks some slots."},
+     .help = "go on even if a rescued or partial backup lacks some slots."},
     {"--keep-settings", NULL, OPTION_FLAG, offsetof(struct options_restore, keeps_settings),
      .help = "leave the cluster its own settings, such as maxmemory, instead of the backup's."},
     {"--catalog-from", "FILE", OPTION_TEXT, offsetof(struct options_restore, catalog_from),

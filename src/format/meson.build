@@ -7,6 +7,7 @@ format_lib = static_library(
         'loading.c',
         'script_message.c',
         'state_row.c',
+        'partial_cut.c',
         'txn_message.c',
         'txn_record.c',
         'zk_message.c',

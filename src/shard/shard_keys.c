@@ -393,6 +393,7 @@ const struct shard_handler shard_handlers[COMMAND_ID_COUNT] = {
     [COMMAND_ID_SPLIT] = {shard_split_apply, NULL},
     [COMMAND_ID_EVICT] = {shard_evict_apply, shard_evict_each_key},
     [COMMAND_ID_CUT] = {shard_cut_apply, NULL},
+    [COMMAND_ID_PARTIALCUT] = {shard_cut_apply, NULL},
     [COMMAND_ID_BAND] = {shard_band_apply, NULL},
     [COMMAND_ID_LOADSTEP] = {shard_loading_step, shard_znodes_name_summary},
     [COMMAND_ID_LOADLOOK] = {shard_loading_look, shard_znodes_name_summary},
@@ -427,7 +428,7 @@ static void add_databases(const struct command *command,
                           struct shard_databases *databases)
 {
     uint32_t own = 1u << database;
-    if (command->id == COMMAND_ID_CUT || command->id == COMMAND_ID_LOADLOOK ||
+    if (COMMAND_ID_IS_CUT(command->id) || command->id == COMMAND_ID_LOADLOOK ||
         command->id == COMMAND_ID_LOADFACTS) {
         databases->read |= ((1u << DATABASES_STORED) - 1) & ~(1u << DATABASE_HOLDERS);
         return;

@@ -74,21 +74,25 @@ static bool may_be_needed(const struct job *j, const char *path)
 }
 
 /* Standard output may be the backup itself. */
-static void report(const struct job *j, const struct backup_counts *counts)
+static void report(const struct job *j, const struct backup_writer *writer)
 {
+    const struct backup_manifest *m = backup_writer_manifest(writer);
+    const char *kind = m->is_partial ? "partial" : "full";
     (void)fprintf(stderr,
                   "%s: %s backup of %s, %s%s\n",
                   j->options.files.path[0],
-                  j->options.since != NULL ? "incremental" : "full",
-                  backup_counts_text(counts).text,
+                  j->options.since != NULL ? "incremental" : kind,
+                  backup_counts_text(backup_writer_counts(writer)).text,
                   progress_size(output_size(j->output)).text,
                   j->key.secret.size > 0 ? ", encrypted" : "");
+    verify_print_gaps(stderr, m);
 }
 
 static enum status attempt(struct job *j, struct error *error)
 {
     struct backup_take_options take = {.base = j->options.since != NULL ? &j->base : NULL,
-                                       .versions = &j->versions.source};
+                                       .versions = &j->versions.source,
+                                       .may_be_partial = j->options.may_be_partial};
     if (getentropy(take.id, sizeof take.id) != 0) {
         return error_set(error, STATUS_IO, "the system has no random numbers");
     }
@@ -98,9 +102,11 @@ static enum status attempt(struct job *j, struct error *error)
     s = s == STATUS_OK ? output_await_reader(j->output, error) : s;
     progress_end();
     if (s == STATUS_OK) {
-        report(j, backup_writer_counts(writer));
+        report(j, writer);
     }
-    if (s == STATUS_OK && backup_take_done(&j->link.port, &take) != STATUS_OK) {
+    /* The age of the last backup must go on rising while some slots have none. */
+    if (s == STATUS_OK && !backup_writer_manifest(writer)->is_partial &&
+        backup_take_done(&j->link.port, &take) != STATUS_OK) {
         (void)fprintf(stderr,
                       "the backup is good, but the cluster's metrics may not show it: %s\n",
                       j->link.port.error.text);
@@ -116,6 +122,13 @@ static enum status run(struct job *j, struct error *error)
     enum status s = output_open(path, &j->output, error);
     if (s == STATUS_OK && output_replaces(j->output, j->options.key_file)) {
         s = error_set(error, STATUS_EXISTS, "%s is the key; name another file", path);
+    }
+    if (s == STATUS_OK && j->options.may_be_partial && !output_is_direct(j->output) &&
+        output_replaces(j->output, path)) {
+        s = error_set(error,
+                      STATUS_EXISTS,
+                      "%s exists, and may have what a partial backup lacks; name another file",
+                      path);
     }
     s = s == STATUS_OK && j->options.since != NULL ? read_base(j, error) : s;
     if (s == STATUS_OK && j->base.depth > 0 && may_be_needed(j, path)) {

@@ -16,6 +16,7 @@
 #include "verbs/progress.h"
 #include "verbs/usage.h"
 #include "verbs/verbs.h"
+#include "verbs/verify.h"
 
 #define SCRATCH_MEMORY_BYTES (8u * MIB)
 
@@ -158,6 +159,7 @@ static void print_report(const struct job *j, const struct export_report *r)
     if (sum->is_rescued) {
         printf("a rescued backup may lack acknowledged writes\n");
     }
+    verify_print_partial(sum);
     print_count("slots that no backup has", sum->missing_slots);
     if (sum->catalog_rival != NULL) {
         printf("the functions come from %s, but %s may have newer ones\n",

@@ -12,6 +12,7 @@
 #include "verbs/progress.h"
 #include "verbs/usage.h"
 #include "verbs/verbs.h"
+#include "verbs/verify.h"
 
 static void report(const struct backup_summary *summary,
                    const struct restore_options *options,
@@ -38,7 +39,8 @@ static void report(const struct backup_summary *summary,
                      options->keeps_settings ? "left out" : "in force",
                      settings.text);
     }
-    if (summary->is_rescued && summary->has_catalog) {
+    verify_print_partial(summary);
+    if ((summary->is_rescued || summary->is_partial) && summary->has_catalog) {
         (void)printf("users, functions and scripts come from %s\n", summary->catalog_file);
     }
     if (summary->is_rescued) {

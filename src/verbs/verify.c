@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "backup/settings.h"
+#include "base/escape.h"
 #include "base/mem.h"
 #include "verbs/files/input.h"
 #include "verbs/progress.h"
@@ -20,6 +21,63 @@ struct file {
     bool is_base;
 };
 
+static void print_doubts(FILE *to, const struct doubts *doubts)
+{
+    struct bytes locks = doubts_listed(doubts);
+    uint64_t left = doubts->count;
+    (void)fprintf(
+        to,
+        "  in doubt these keys lack the writes of transactions that wait for a lost group,\n"
+        "           and that may have been committed:\n");
+    for (struct txn_lock lock; txn_lock_next(&locks, &lock); left--) {
+        struct buf key = buf_empty(BUF_UNBOUNDED);
+        escape_json(&key, lock.key);
+        buf_append(&key, "", 1);
+        (void)fprintf(to,
+                      "           db%u %s\n",
+                      (unsigned)lock.database,
+                      lock.is_database ? "all keys" : (const char *)key.data);
+        buf_deinit(&key);
+    }
+    if (left > 0) {
+        (void)fprintf(to, "           and up to %" PRIu64 " more\n", left);
+    }
+}
+
+void verify_print_gaps(FILE *to, const struct backup_manifest *m)
+{
+    unsigned first = 0;
+    for (uint32_t i = 0; i <= m->range_count; i++) {
+        unsigned end = i < m->range_count ? m->ranges[i].slots.first : SLOT_COUNT;
+        if (first < end) {
+            (void)fprintf(to,
+                          "  missing  slots %u-%u%s\n",
+                          first,
+                          end - 1,
+                          first == 0 ? ", and any znodes" : "");
+        }
+        first = i < m->range_count ? m->ranges[i].slots.end : SLOT_COUNT;
+    }
+    if (!m->has_catalog) {
+        (void)fprintf(to, "  missing  users, functions, scripts and settings\n");
+    }
+    if (m->doubts.count > 0) {
+        print_doubts(to, &m->doubts);
+    }
+}
+
+void verify_print_partial(const struct backup_summary *summary)
+{
+    if (summary->is_partial) {
+        printf(
+            "a partial backup was used: what it lacks is absent, or from another file's moment\n");
+    }
+    if (summary->doubts > 0) {
+        printf("keys in doubt: %" PRIu64 "; `dougong backup --verify` lists them\n",
+               summary->doubts);
+    }
+}
+
 static void print_manifest(const struct backup_manifest *m)
 {
     char when[sizeof "-2147483648-12-31 23:59:59 UTC"] = "";
@@ -32,6 +90,9 @@ static void print_manifest(const struct backup_manifest *m)
         printf("  kind     rescued, with %u of %u slots; it may lack acknowledged writes\n",
                backup_manifest_slots(m),
                SLOT_COUNT);
+    } else if (m->is_partial) {
+        printf("  kind     partial, with %u of %u slots\n", backup_manifest_slots(m), SLOT_COUNT);
+        verify_print_gaps(stdout, m);
     } else if (backup_manifest_is_incremental(m)) {
         printf("  kind     incremental; it needs the backup %s\n", backup_id_text(m->base).text);
     } else {
@@ -95,7 +156,10 @@ static enum status check_file(struct file *f, struct bytes secret, struct error 
         memcpy(f->id, m->id, sizeof f->id);
         memcpy(f->base_id, m->base, sizeof f->base_id);
         f->is_incremental = backup_manifest_is_incremental(m);
-        printf("%s: OK%s\n", source->name, secret.size > 0 ? ", encrypted and authentic" : "");
+        printf("%s: OK%s%s\n",
+               source->name,
+               secret.size > 0 ? ", encrypted and authentic" : "",
+               m->is_partial ? ", but partial" : "");
         print_manifest(m);
         print_contents(r, input_size(f->input));
     }

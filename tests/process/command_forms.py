@@ -63,6 +63,7 @@ FORMS = {
     "dougong|catalog": "state",
     "dougong|backup": "end 1",
     "dougong|cut": "1",
+    "dougong|partialcut": "1 0",
     "dougong|pull": "x",
     "dougong|load": "end none",
     "dougong|fill": "N x x",

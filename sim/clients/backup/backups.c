@@ -43,6 +43,7 @@ enum status backup_file_take(struct backup_file *file, struct tool *t)
     struct backup_memory versions;
     backup_memory_init(&versions, "versions");
     options.versions = &versions.source;
+    options.may_be_partial = file->may_be_partial;
     options.chunk_bytes = KIB << prng_below(&t->prng, 7);
     options.pulls_ahead = (uint32_t)prng_below(&t->prng, 6);
     fill_randomly(&t->prng, config.salt, sizeof config.salt);

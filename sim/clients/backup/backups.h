@@ -15,6 +15,7 @@ struct backup_file {
     struct backup_memory memory;
     struct backup_file *base; /* NULL for a full backup */
     struct bytes secret;
+    bool may_be_partial;
     unsigned steps;  /* of the relay */
     uint32_t groups; /* that the cluster had */
 };

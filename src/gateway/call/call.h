@@ -47,6 +47,14 @@ void call_deinit(struct call *c);
 /* Starts a call that is not busy. It borrows nothing but the pipeline, and done() comes later. */
 void call_start(struct call *c, struct router *router, const struct call_request *request);
 
+/* Lets a call in its own pipeline end instead of being retried. It cannot be started again. */
+static inline void call_drop(struct call *c, struct router *router)
+{
+    if (c->is_busy) {
+        router_pipeline_drop(router, &c->pipeline);
+    }
+}
+
 /* Returns true if the command has no effect, now or later. */
 static inline bool call_is_refused(const struct call *c)
 {

@@ -102,6 +102,19 @@ static void begin(struct catalog_routine *routine, struct cut_name name)
     }
 }
 
+/* The tool probes twice, and so waits as long as for any command. */
+static void probe(struct catalog_routine *routine)
+{
+    uint64_t patience_ms = router_request_timeout_ms(routine->catalog->options.router) / 2;
+    buf_clear(&routine->answer, 0);
+    if (routine_find_lost_groups(routine, patience_ms, &routine->answer)) {
+        resp_write_array(&routine->out, 2);
+        resp_write_integer(&routine->out,
+                           router_slots(routine->catalog->options.router)->group_count);
+        resp_write_bulk(&routine->out, buf_bytes(&routine->answer));
+    }
+}
+
 /* END comes after a failure too, and before the file is on its disk. */
 static void note_success(struct catalog_routine *routine, struct cut_name name)
 {
@@ -130,6 +143,8 @@ void catalog_backup(struct catalog_routine *routine)
     }
     if (bytes_equal_nocase(routine->args[2], "begin")) {
         begin(routine, name);
+    } else if (bytes_equal_nocase(routine->args[2], "probe")) {
+        probe(routine);
     } else if (bytes_equal_nocase(routine->args[2], "done")) {
         note_success(routine, name);
     } else if (!bytes_equal_nocase(routine->args[2], "end")) {

@@ -1,5 +1,6 @@
 /* A routine that asked one group after the other would take a round trip or two for each. */
 #include "base/mem.h"
+#include "format/cut_message.h"
 #include "gateway/catalog/internal.h"
 
 #define CALLS_MAX 256u
@@ -81,4 +82,46 @@ bool routine_ask_each_group(struct catalog_routine *routine,
         next.group += count;
     }
     return routine_fail(routine, "UNKNOWNRESULT the node stops");
+}
+
+static bool is_unanswered(const struct call *c)
+{
+    return c->outcome == REPLY_UNKNOWN || (call_is_undelivered(c) && c->outcome != REPLY_MOVED);
+}
+
+/* A read needs a majority, and one without keys waits for no lock. */
+bool routine_find_lost_groups(struct catalog_routine *routine,
+                              uint64_t patience_ms,
+                              struct buf *out)
+{
+    struct router *router = routine->catalog->options.router;
+    uint32_t count = router_slots(router)->group_count + 1;
+    if (routine->catalog->is_stopped) {
+        return routine_fail(routine, "TRYAGAIN the node stops");
+    }
+    struct round *round = mem_alloc(sizeof *round + count * sizeof round->calls[0]);
+    round->routine = routine;
+    round->busy = count;
+    for (uint32_t g = 0; g < count; g++) {
+        struct call_request request = {.group = g,
+                                       .id = g > 0 ? COMMAND_ID_VERSIONS : COMMAND_ID_GET,
+                                       .args = {bytes_of_text(g > 0 ? "" : LAST_BACKUP_KEY)}};
+        call_init(&round->calls[g], on_called);
+        round->calls[g].owner = round;
+        call_start(&round->calls[g], router, &request);
+    }
+    bool is_good = routine_sleep(routine, patience_ms);
+    round->busy++; /* A call that ends as it is dropped must not wake the running routine. */
+    for (uint32_t g = 0; is_good && g < count; g++) {
+        call_drop(&round->calls[g], router);
+    }
+    is_good = is_good && (--round->busy == 0 || fiber_pause(routine->fiber));
+    for (uint32_t g = 0; g < count; g++) {
+        if (is_good && is_unanswered(&round->calls[g])) {
+            buf_printf(out, "%s%u", out->size > 0 ? "," : "", (unsigned)g);
+        }
+        call_deinit(&round->calls[g]);
+    }
+    mem_free(round);
+    return is_good;
 }

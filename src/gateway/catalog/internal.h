@@ -350,6 +350,10 @@ MUST_CHECK bool routine_ask_each_group(struct catalog_routine *routine,
                                        const struct call_request *request,
                                        routine_take_fn take,
                                        void *context);
+/* Fills an empty buffer with the groups that answer no read in that time, as in "0,3,7". */
+MUST_CHECK bool routine_find_lost_groups(struct catalog_routine *routine,
+                                         uint64_t patience_ms,
+                                         struct buf *out);
 /* Works like routine_ask_group, but asks again if the group has split. */
 MUST_CHECK bool routine_ask_past_splits(struct catalog_routine *routine,
                                         const struct call_request *request);

@@ -265,7 +265,7 @@ static bool must_postpone(const struct session *session, const struct command *c
         return false;
     }
     bool writes = (command->flags & (COMMAND_WRITE | COMMAND_PUBLISHES)) != 0 &&
-                  command->id != COMMAND_ID_CUT; /* A cut is only logged like a write. */
+                  !COMMAND_ID_IS_CUT(command->id); /* A cut is only logged like a write. */
     return (s->is_pausing_all && !passes_pause(command)) || writes;
 }
 

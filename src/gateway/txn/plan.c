@@ -6,6 +6,7 @@
 #include "base/level.h"
 #include "base/mem.h"
 #include "data/slot.h"
+#include "format/partial_cut.h"
 #include "gateway/txn/internal.h"
 #include "protocol/resp_writer.h"
 
@@ -163,6 +164,25 @@ static void create_groups(struct txn_plan *plan, struct txn_manager *m, uint32_t
     mem_free(old);
 }
 
+static bool is_partial_cut(const struct txn_request *r)
+{
+    return r->commands[0].command->id == COMMAND_ID_PARTIALCUT;
+}
+
+static void include_all(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
+{
+    struct lost_groups lost =
+        lost_groups_of(is_partial_cut(r) ? r->commands[0].args[3] : (struct bytes){0});
+    for (uint32_t g = 1; g <= plan->groups_seen; g++) {
+        if (!lost_groups_has(&lost, g)) {
+            include_group(plan, m, g);
+        }
+    }
+    if (is_partial_cut(r) && (lost.count == 0 || plan->group_count == 0)) {
+        resp_write_error(&plan->error, LOST_GROUPS_INVALID);
+    }
+}
+
 static void find_groups(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
 {
     for (size_t i = 0; i < r->command_count; i++) {
@@ -173,8 +193,8 @@ static void find_groups(struct txn_plan *plan, struct txn_manager *m, const stru
     for (size_t i = 0; i < r->watch_count; i++) {
         include_key(plan, m, r->watches[i].key);
     }
-    for (uint32_t g = 1; plan->has_whole && g <= plan->groups_seen; g++) {
-        include_group(plan, m, g);
+    if (plan->has_whole) {
+        include_all(plan, m, r);
     }
     if (plan->has_script && plan->groups_seen == 1) {
         include_group(plan, m, 1); /* Whatever keys a script comes up with, they are there. */
@@ -320,7 +340,7 @@ static enum txn_way choose_way(const struct txn_plan *plan,
             return TXN_WAY_GATEWAY;
         }
     }
-    if (plan->group_count == 1) {
+    if (plan->group_count == 1 && !is_partial_cut(r)) {
         return TXN_WAY_ONE;
     }
     if (plan->has_whole) {

@@ -10,6 +10,8 @@
  *
  * DRAINS and LOCKS share one bound. In a cluster of one group the cut is a plain command, which
  * takes no locks. When its time is up it merely goes on waiting.
+ *
+ * A partial cut does not wait for stranded votes, and takes its locks beside theirs.
  */
 #include "base/endian.h"
 #include "shard/txn/parts.h"
@@ -21,6 +23,35 @@
 static bool is_current(const struct cut_hold *h, const struct txn_id *id)
 {
     return h->phase != CUT_NONE && txn_id_equal(&h->id, id);
+}
+
+static struct lost_groups lost_groups_in(struct shard *s, const struct txn_work *work)
+{
+    struct body b = body_of(work);
+    bool is_partial = work->command_count == 1 && work->compare_count == 0 &&
+                      body_try_next(s, &b) && b.c.command->id == COMMAND_ID_PARTIALCUT;
+    return lost_groups_of(is_partial ? s->body_args.list[3] : (struct bytes){0});
+}
+
+static bool are_all_stranded(const struct shard *s,
+                             const struct lost_groups *lost,
+                             bool only_pieces)
+{
+    if (lost->count == 0) {
+        return false;
+    }
+    for (struct prepared p = {0}; participant_next_prepared(s->state.participant, &p);) {
+        if ((p.record.piece > 0 || !only_pieces) && !lost_groups_strand(lost, &p.record)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool cut_passes_votes(struct shard *s, const struct txn_work *work)
+{
+    struct lost_groups lost = lost_groups_in(s, work);
+    return are_all_stranded(s, &lost, false);
 }
 
 void cut_hold_end(struct shard *s)
@@ -64,7 +95,7 @@ static void enter(struct shard *s, enum cut_phase phase, uint64_t duration_ms)
 
 void cut_hold_submit(struct shard *s, const struct command *command)
 {
-    struct txn_work work = {.hold_ms = command->id == COMMAND_ID_CUT ? TXN_CUT_HOLD_MS : 0};
+    struct txn_work work = {.hold_ms = COMMAND_ID_IS_CUT(command->id) ? TXN_CUT_HOLD_MS : 0};
     if (command->id == COMMAND_ID_TXNPREPARE) {
         work = shard_work_in(s->args.list[1]);
     }
@@ -74,6 +105,7 @@ void cut_hold_submit(struct shard *s, const struct command *command)
     }
     s->cut->id = work.id;
     s->cut->hold_ms = work.hold_ms;
+    s->cut->lost = lost_groups_in(s, &work);
     enter(s, CUT_WAITS, env_patience_ms(s->env, WAIT_MS, WAIT_TRIPS));
     cut_hold_update(s);
 }
@@ -121,7 +153,8 @@ void cut_hold_update(struct shard *s)
         h->phase = CUT_LOCKS;
         release(s);
     } else if (h->phase == CUT_WAITS && !s->lock_queue->is_inheriting &&
-               !participant_has_pieces(s->state.participant)) {
+               (!participant_has_pieces(s->state.participant) ||
+                are_all_stranded(s, &h->lost, true))) {
         enter(s, CUT_DRAINS, h->hold_ms);
     }
 }
@@ -137,8 +170,10 @@ void cut_hold_flush(struct shard *s)
 
 bool cut_hold_delays(const struct shard *s, const struct txn_work *cut, bool are_databases_free)
 {
+    bool is_drained = are_databases_free ||
+                      (!lock_queue_expects_votes(s) && are_all_stranded(s, &s->cut->lost, false));
     return is_current(s->cut, &cut->id) &&
-           (s->cut->phase == CUT_WAITS || (s->cut->phase == CUT_DRAINS && !are_databases_free));
+           (s->cut->phase == CUT_WAITS || (s->cut->phase == CUT_DRAINS && !is_drained));
 }
 
 /* In its first group it has no locks yet. A large transaction would lose too much work. */

@@ -60,7 +60,7 @@ static enum command_result run_one(struct shard *s, struct exec *e, const struct
     if (!view_spend(e->view, WORK_PAGE)) {
         return COMMAND_NOT_CACHED;
     }
-    if (c->command->id == COMMAND_ID_CUT && e->view->execution == &s->apply.view.execution) {
+    if (COMMAND_ID_IS_CUT(c->command->id) && e->view->execution == &s->apply.view.execution) {
         (void)shard_cut_apply(s, &call); /* A rehearsal runs too early to freeze the group. */
         return COMMAND_DONE;
     }

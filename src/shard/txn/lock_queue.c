@@ -530,7 +530,7 @@ static void enqueue_write(struct shard *s, struct shard_request *r, const struct
         omap_put(&h->names, order_token_name(h, r->order_token), NULL);
     }
     bool gives_way =
-        c->command->id == COMMAND_ID_CUT || lock_queue_prepare_of(s, c->command).hold_ms > 0;
+        COMMAND_ID_IS_CUT(c->command->id) || lock_queue_prepare_of(s, c->command).hold_ms > 0;
     uint32_t databases = gives_way ? 0 : shard_any_database(shard_databases(s, c));
     for (uint8_t i = 0; i < DATABASES_STORED; i++) {
         if ((databases & 1u << i) != 0) {
@@ -631,8 +631,9 @@ static bool is_readable(void *ctx, uint8_t database, struct bytes key, bool is_w
  */
 static bool are_databases_readable(struct shard *s, struct shard_request *r, uint32_t databases)
 {
-    if (!shard_has_locks_in(s, databases) || cut_has_locks(s)) {
-        return true; /* A cut changes nothing, and shares its databases with nobody. */
+    if (!shard_has_locks_in(s, databases) ||
+        (cut_has_locks(s) && participant_prepared_count(s->state.participant) == 1)) {
+        return true; /* A cut changes nothing, but a stranded vote beside it may. */
     }
     if (r->read.vote == 0) {
         r->read.vote = s->votes->last;

@@ -273,8 +273,8 @@ bool participant_find_lock(const struct participant *p,
     struct txn_lock of_key = {.database = database, .key = key};
     struct key_holder holder = {0};
     bool is_locked = find_database_holder(p, database, &holder);
-    if (!holder.is_exclusive && !key_locks_find(p->locks, &of_key, &holder) && !is_locked &&
-        !key_locks_find(p->sequenced, &of_key, &holder)) {
+    if (!holder.is_exclusive && !key_locks_find(p->locks, &of_key, &holder) &&
+        !key_locks_find(p->sequenced, &of_key, &holder) && !is_locked) {
         return false;
     }
     *out_id = holder.id;
@@ -625,20 +625,32 @@ void participant_save(struct participant *p,
     omap_deinit(&p->unsaved);
 }
 
+/* Only a cut locks the tree of znodes. */
+static bool is_cut(struct bytes locks)
+{
+    for (struct txn_lock l; txn_lock_next(&locks, &l) && l.is_database;) {
+        if (l.database == DATABASE_ZNODES) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /*
  * Returns true unless the record is prepared and conflicts with a lock already loaded. A piece may
- * share a database with its head and the other pieces.
+ * share a database with its head and the other pieces, and a partial cut with any vote.
  */
 static bool can_lock(const struct participant *p, const struct txn_record *record)
 {
+    bool meets_cut = participant_has_locks(p, DATABASE_ZNODES) || is_cut(record->locks);
     if (record->work.size > 0) {
-        return participant_admits_sequenced(p, record->locks);
+        return meets_cut || participant_admits_sequenced(p, record->locks);
     }
     return record->state != TXN_STATE_YES ||
            !participant_conflicts(p,
                                   record->locks,
                                   record->lock_count,
-                                  record->piece > 0 ? UINT32_MAX : 0);
+                                  record->piece > 0 || meets_cut ? UINT32_MAX : 0);
 }
 
 static enum status check_row(const struct participant *p,

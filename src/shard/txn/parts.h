@@ -2,6 +2,7 @@
 #ifndef SHARD_TXN_PARTS_H
 #define SHARD_TXN_PARTS_H
 
+#include "format/partial_cut.h"
 #include "shard/txn/internal.h"
 #include "shard/txn/reservations.h"
 
@@ -100,6 +101,7 @@ struct cut_hold {
     enum cut_phase phase; /* NONE unless this node leads */
     struct txn_id id;     /* all zeros for a plain command */
     uint32_t hold_ms;
+    struct lost_groups lost;  /* none unless the cut is partial */
     struct shard_timer timer; /* Invariant: it runs in WAITS and DRAINS, and never in NONE. */
 };
 
@@ -110,6 +112,8 @@ static inline bool cut_holds_votes(const struct cut_hold *h)
 
 /* Returns true if a cut has locked all databases in the applied state. */
 bool cut_has_locks(const struct shard *s);
+/* Returns true for the PREPARE of a partial cut that meets only stranded votes (BACKUP-12). */
+bool cut_passes_votes(struct shard *s, const struct txn_work *work);
 /* Moves on to the phase that the applied state allows. It may gather a command. */
 void cut_hold_update(struct shard *s);
 /* Returns true if the PREPARE of a cut has to stay in the lock queue. */

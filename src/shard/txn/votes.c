@@ -421,6 +421,9 @@ static enum status compute_vote(struct shard *s, struct vote *v, uint64_t seed)
         return give_no(s, v, TXN_STATE_NO_CONFLICT, (struct bytes){0}); /* PIECE-10 */
     }
     uint32_t own = is_large ? participant_own_databases(s->state.participant, &head) : 0;
+    if (v->work->hold_ms > 0 && cut_passes_votes(s, v->work)) {
+        own = UINT32_MAX;
+    }
     uint32_t databases = 0;
     v->lock_count = shard_collect_locks(s, v->work, &v->locks, &databases);
     if (v->lock_count > SHARD_TXN_LOCKS) {

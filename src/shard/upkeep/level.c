@@ -186,6 +186,7 @@ static void find_highest_inside(struct bytes command, struct need *highest)
         highest->level = LEVEL_MANY_GROUPS;
     } else if (work.hold_ms > 0) {
         highest->level = LEVEL_CUT_LAPSE;
+        find_highest(work.body, highest);
     } else if ((work.flags & TXN_IS_LARGE) != 0) {
         highest->level = LEVEL_LARGE;
     } else if ((work.flags & TXN_IS_EFFECTS) == 0) {

@@ -110,7 +110,7 @@ void shard_gather_write(struct shard *s, struct shard_request *r, const struct s
         lock_queue_reserve(s, c);
     } else if (c->command->id == COMMAND_ID_TXNRENEW) {
         lock_queue_renew(s, c);
-    } else if (c->command->id == COMMAND_ID_CUT) {
+    } else if (COMMAND_ID_IS_CUT(c->command->id)) {
         cut_hold_end(s);
     } else if (c->command->id == COMMAND_ID_LOCKFREE) {
         shard_locks_expect(s, r->bytes, p->number);

@@ -79,9 +79,9 @@ static bool is_of_backup(struct shard *s, const struct command *command)
     if (command->argument == ARGUMENT_WORK) {
         struct txn_work work = shard_work_in(s->args.list[1]);
         struct body b = body_of(&work);
-        return work.command_count == 1 && body_next(s, &b) && b.c.command->id == COMMAND_ID_CUT;
+        return work.command_count == 1 && body_next(s, &b) && COMMAND_ID_IS_CUT(b.c.command->id);
     }
-    return command->id == COMMAND_ID_CUT ||
+    return COMMAND_ID_IS_CUT(command->id) ||
            (s->options.group == 0 && command->id == COMMAND_ID_SET &&
             bytes_equal_text(s->args.list[1], LAST_BACKUP_KEY));
 }

@@ -194,7 +194,8 @@ def test_forms_are_valid_and_have_effects() -> None:
         if form.name in FAILING or " ".join(form.words) in SPOILED or form not in t.chosen():
             continue
         writes = "write" in form.flags and all(slot.needs != {"r"} for slot in form.slots[:1])
-        writes = writes and form.name != "dougong|cut"  # It is logged, but changes no key.
+        # A cut is logged, but changes no key.
+        writes = writes and form.name not in ("dougong|cut", "dougong|partialcut")
         before = t.data.state() if writes else None
         with t.nodes[0].client() as client:
             reply = client.call(*call)

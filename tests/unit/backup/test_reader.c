@@ -339,3 +339,24 @@ TEST(a_file_that_changes_between_two_passes_is_noticed)
     }
     backup_memory_deinit(&file);
 }
+
+TEST(a_partial_manifest_lists_the_doubts_that_fit_and_counts_all)
+{
+    static struct backup_manifest m;
+    static struct backup_manifest read;
+    struct buf bytes = buf_empty(BUF_UNBOUNDED);
+    m = manifest_of(1, 0);
+    m.level = LEVEL_HOSTS;
+    m.is_partial = true;
+    m.has_catalog = false;
+    m.ranges[0].slots.first = 100;
+    while (doubts_add(&m.doubts, &(struct txn_lock){.key = bytes_of_text("key")})) {
+    }
+    backup_manifest_append(&bytes, &m);
+    CHECK_EQ(backup_manifest_decode(buf_bytes(&bytes), &read, &error), STATUS_OK);
+    CHECK(read.is_partial && !read.is_rescued && read.doubts.count == m.doubts.count);
+    CHECK(bytes_equal(doubts_listed(&read.doubts), doubts_listed(&m.doubts)));
+    bytes.size--;
+    CHECK_EQ(backup_manifest_decode(buf_bytes(&bytes), &read, &error), STATUS_CORRUPT);
+    buf_deinit(&bytes);
+}

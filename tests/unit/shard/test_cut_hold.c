@@ -1,5 +1,9 @@
 /* Tests for how long a leader lets a backup's cut hold others up (BACKUP-7 to BACKUP-10). */
+#include <stdio.h>
+
 #include "base/level.h"
+#include "format/partial_cut.h"
+#include "protocol/resp_reply.h"
 #include "txn_world.h"
 
 #define RELEASE COMMAND_ID_TXNRELEASE
@@ -12,11 +16,11 @@ static void start(struct shard_world *w)
     world_settle(w);
 }
 
-static void ask_cut(struct shard_world *w, struct ask *a, uint64_t sequence)
+static void ask_cut_as(struct shard_world *w, struct ask *a, uint64_t sequence, const char *text)
 {
     struct work k;
     work_init(&k);
-    work_add(&k, 0, "DOUGONG CUT 1");
+    work_add(&k, 0, text);
     k.work.id = txn(sequence);
     k.work.flags = TXN_WAITS_FOR_LOCKS;
     k.work.hold_ms = TXN_CUT_HOLD_MS;
@@ -25,6 +29,11 @@ static void ask_cut(struct shard_world *w, struct ask *a, uint64_t sequence)
     ask_work(w, a, COMMAND_ID_TXNPREPARE, &k, 0);
     work_deinit(&k);
     world_settle(w);
+}
+
+static void ask_cut(struct shard_world *w, struct ask *a, uint64_t sequence)
+{
+    ask_cut_as(w, a, sequence, "DOUGONG CUT 1");
 }
 
 static void check_vote(struct ask *a, enum txn_state state)
@@ -129,4 +138,97 @@ TEST(a_release_spares_other_votes_and_bars_a_late_cut)
     ask_cut(&w, &a, CUT);
     check_vote(&a, TXN_STATE_NO_VOTE);
     world_stop(&w);
+}
+
+/* ---- partial cuts (BACKUP-12) ---------------------------------------------------------------- */
+
+static void ask_partial_cut(struct shard_world *w, struct ask *a, unsigned lost)
+{
+    char text[64];
+    (void)snprintf(text, sizeof text, "DOUGONG PARTIALCUT 1 0,%u", lost);
+    ask_cut_as(w, a, CUT, text);
+    world_settle(w);
+}
+
+/* The votes have this sequence and the next. The second is sequenced. */
+static void start_stranded(struct shard_world *w, uint64_t sequence, struct store_medium *medium)
+{
+    struct ask a;
+    struct work k;
+    world_start_as(w, GROUP, medium, 0);
+    shard_raise_level(w->shard, LEVEL_HOSTS);
+    world_settle(w);
+    check_prepare(w, sequence, "SET stuck 1", TXN_STATE_YES, OK);
+    work_init(&k);
+    k.participants[0] = TXN_SEQUENCER;
+    k.participants[2] = GROUP;
+    k.work.flags = TXN_IS_SEQUENCED;
+    work_add(&k, 0, "SET sequenced 1");
+    ask_work(w, &a, COMMAND_ID_TXNPREPARE, &k, sequence + 1);
+    work_deinit(&k);
+    pass(w, 0);
+    check_vote(&a, TXN_STATE_YES);
+}
+
+TEST(a_partial_cut_names_stranded_keys_and_leaves_them_locked)
+{
+    static const char *const held[] = {"GET stuck", "GET sequenced", "DBSIZE", "SET k 1"};
+    static struct doubts doubts;
+    struct shard_world w;
+    struct ask a;
+    struct ask asks[COUNT_OF(held)];
+    struct resp_value v;
+    start_stranded(&w, 1, NULL);
+    ask_partial_cut(&w, &a, GROUP + 2);
+    struct bytes reply = answer_of(&a).replies;
+    CHECK_EQ(resp_value_read(&reply, &v), STATUS_OK);
+    struct decoder d = decoder_of(v.text);
+    doubts_decode(&d, &doubts);
+    CHECK_EQ(doubts.count, 2u);
+    check_vote(&a, TXN_STATE_YES);
+    for (size_t i = 0; i < COUNT_OF(held); i++) {
+        ask(&w, &asks[i], held[i]);
+        pass(&w, 0);
+        CHECK(!asks[i].is_done);
+    }
+    check_order(&w, RELEASE, CUT, 0, TXN_STATE_YES);
+    world_stop(&w);
+    for (size_t i = 0; i < COUNT_OF(held); i++) {
+        buf_deinit(&asks[i].reply);
+    }
+}
+
+TEST(a_partial_cut_waits_for_the_votes_of_healthy_groups)
+{
+    struct shard_world w;
+    struct ask a;
+    start_stranded(&w, 1, NULL);
+    ask_partial_cut(&w, &a, GROUP + 1);
+    CHECK(!a.is_done);
+    check_order(&w, COMMAND_ID_TXNCOMMIT, 1, 0, TXN_STATE_COMMITTED);
+    pass(&w, 0);
+    check_vote(&a, TXN_STATE_YES);
+    world_stop(&w);
+}
+
+TEST(a_partial_cut_and_stranded_votes_are_loaded_in_either_order)
+{
+    for (uint64_t sequence = 1; sequence <= CUT + 1; sequence += CUT) {
+        struct shard_world w;
+        struct ask a;
+        struct store_medium *medium = store_medium_create();
+        start_stranded(&w, sequence, medium);
+        ask_partial_cut(&w, &a, GROUP + 2);
+        check_vote(&a, TXN_STATE_YES);
+        uint64_t hash = shard_hash(w.shard);
+        struct replica_base base;
+        struct error error;
+        world_restart(&w);
+        CHECK_EQ(shard_replica_events()->restore(w.shard, 0, &base, &error), STATUS_OK);
+        store_ready(&w.store);
+        CHECK_EQ(shard_txn_counts(w.shard).prepared, 3u);
+        CHECK_EQ(shard_hash(w.shard), hash);
+        world_stop(&w);
+        store_medium_destroy(medium);
+    }
 }

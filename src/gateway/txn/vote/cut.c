@@ -24,7 +24,7 @@
 bool txn_is_cut(const struct txn *t)
 {
     return t->plan.has_whole && t->plan.command_count == 1 &&
-           t->plan.commands[0].command->id == COMMAND_ID_CUT;
+           COMMAND_ID_IS_CUT(t->plan.commands[0].command->id);
 }
 
 /* ---- probes ---------------------------------------------------------------------------------- */

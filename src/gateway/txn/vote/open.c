@@ -37,7 +37,8 @@ static void open_attempt(struct txn_attempt *attempt)
 bool txn_attempt_open(struct txn *t)
 {
     struct txn_manager *m = t->m;
-    if (is_too_much_open(t)) {
+    /* A cut ends by itself, and a partial one is needed just when attempts have piled up. */
+    if (is_too_much_open(t) && !txn_is_cut(t)) {
         reached("txn: too many transactions are open");
         return false;
     }
