@@ -15,6 +15,10 @@
 #define IO_HELD_BYTES_MAX (1u * MIB)
 /* An empty buffer of a socket keeps up to this much memory. */
 #define IO_BYTES_KEPT 512u
+/* Sockets that come to a thread with this many keep none, because most of a crowd is idle. */
+#define IO_KEEPING_SOCKETS 1024u
+/* Their output counts as this much more, so a message to all queues only a few hundred sends. */
+#define IO_CROWD_SEND_BYTES (4u * KIB)
 /* What passes through a buffer is bounded by the limits above, or by one write of the owner. */
 #define IO_BUFFER_BYTES_MAX (SIZE_MAX / 2)
 
@@ -40,6 +44,7 @@ struct io_socket {
     struct buf output;
     size_t held_bytes; /* its part of thread->held_bytes */
     bool is_in_call;   /* The thread uses the descriptor, and has given up the lock meanwhile. */
+    bool keeps_buffers;
     bool is_queued;
     bool is_reported;
     bool may_read; /* It is in the thread's epoll set. */

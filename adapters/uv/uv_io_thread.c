@@ -58,10 +58,24 @@ static size_t grown_bytes(const struct buf *b)
     return b->capacity > IO_BYTES_KEPT ? b->capacity : 0;
 }
 
+static void free_empty_buffers(struct io_socket *s)
+{
+    struct buf *all[] = {&s->input, &s->outline, &s->unsealed, &s->output};
+    for (size_t i = 0; i < COUNT_OF(all); i++) {
+        if (all[i]->size == 0 && all[i]->capacity > 0) {
+            buf_clear(all[i], 0);
+        }
+    }
+}
+
 void io_socket_unlock(struct io_socket *s)
 {
+    if (!s->keeps_buffers) {
+        free_empty_buffers(s);
+    }
     size_t held = grown_bytes(&s->input) + grown_bytes(&s->outline) + grown_bytes(&s->unsealed) +
                   grown_bytes(&s->output);
+    held += !s->keeps_buffers && s->may_send ? IO_CROWD_SEND_BYTES : 0;
     if (held != s->held_bytes) {
         atomic_fetch_add(&s->thread->held_bytes, held - s->held_bytes); /* wraps to subtract */
         s->held_bytes = held;
@@ -101,6 +115,7 @@ struct io_socket *io_socket_acquire(struct io_thread *t,
     ensure(!s->may_read && !s->may_send && s->cipher == NULL);
     ensure(s->input.size == 0 && s->unsealed.size == 0 && s->output.size == 0);
     s->fd = fd;
+    s->keeps_buffers = t->socket_count <= IO_KEEPING_SOCKETS;
     s->listener = listener;
     s->has_ended = false;
     s->has_broken = false;
