@@ -32,14 +32,19 @@
 /* Outgoing connections may use this much of UV_FILE_RESERVE when clients have taken the rest. */
 #define CONNECT_RESERVE 64u
 
+/* A connection has this while it closes in an orderly way. */
+struct goodbye {
+    uv_shutdown_t request;
+    struct env_timer timer;
+    uint64_t limit_us; /* deadline for closing the handle unconditionally */
+};
+
 struct conn {
     struct env_conn port; /* must be first */
     uv_tcp_t tcp;
-    struct uv_dial *dial;   /* NULL unless connected() or ended() is owed */
-    char *local;            /* NULL unless a wildcard listener has accepted it */
-    uv_shutdown_t *goodbye; /* NULL until it is needed */
-    struct env_timer close_timer;
-    uint64_t close_limit_us; /* deadline for closing the handle unconditionally */
+    struct uv_dial *dial;    /* NULL unless connected() or ended() is owed */
+    char *local;             /* NULL unless a wildcard listener has accepted it */
+    struct goodbye *goodbye; /* NULL until it is needed */
     struct list link;
     struct listener *lender; /* whose own_files it uses, or NULL */
     struct list lender_link; /* in lender->closing, or in no list */
@@ -49,7 +54,7 @@ struct conn {
     bool is_broken;        /* output can no longer be sent */
     bool is_closing;       /* env_conn_close was called: only closed() may follow */
     bool is_shut;          /* all output and our end of stream have been sent */
-    bool has_heard;        /* input came since close_timer was started */
+    bool has_heard;        /* input came since goodbye->timer was started */
     bool is_handle_closed; /* uv_close was called; its callback frees this struct */
 };
 
@@ -110,7 +115,9 @@ static void close_handle(struct conn *c)
         uv_dial_cancel(c->dial);
         c->dial = NULL;
     }
-    env_timer_stop(c->port.env, &c->close_timer);
+    if (c->goodbye != NULL) {
+        env_timer_stop(c->port.env, &c->goodbye->timer);
+    }
     if (c->lender != NULL) {
         c->lender->files_lent--; /* uv_close frees the descriptor at once. */
         list_remove(&c->lender_link);
@@ -130,14 +137,14 @@ static void note_broken(struct conn *c, const char *call, int error)
 
 static void on_close_timer(struct env_timer *timer)
 {
-    struct conn *c = container_of(timer, struct conn, close_timer);
+    struct conn *c = container_of(timer, struct goodbye, timer)->request.data;
     bool is_quiet = c->is_shut && !c->has_heard;
-    if (is_quiet || env_now_us(c->port.env) >= c->close_limit_us) {
+    if (is_quiet || env_now_us(c->port.env) >= c->goodbye->limit_us) {
         close_handle(c);
         return;
     }
     c->has_heard = false;
-    env_timer_start(c->port.env, &c->close_timer, CLOSE_QUIET_MS);
+    env_timer_start(c->port.env, &c->goodbye->timer, CLOSE_QUIET_MS);
 }
 
 /* Closes the handle of a closing connection once there is nothing left to send or receive. */
@@ -345,16 +352,17 @@ void uv_net_close(struct env_conn *port)
         return;
     }
     c->goodbye = mem_alloc_zero(sizeof *c->goodbye);
-    c->goodbye->data = c;
-    int failed = uv_shutdown(c->goodbye, (uv_stream_t *)&c->tcp, on_goodbye);
+    c->goodbye->request.data = c;
+    c->goodbye->timer.cb = on_close_timer;
+    int failed = uv_shutdown(&c->goodbye->request, (uv_stream_t *)&c->tcp, on_goodbye);
     if (failed != 0) {
         note_broken(c, "shutdown", failed);
         close_handle(c);
         return;
     }
-    c->close_limit_us = env_now_us(port->env) + CLOSE_LIMIT_MS * 1000u;
+    c->goodbye->limit_us = env_now_us(port->env) + CLOSE_LIMIT_MS * 1000u;
     c->has_heard = true; /* earlier input may still be unread */
-    env_timer_start(port->env, &c->close_timer, CLOSE_QUIET_MS);
+    env_timer_start(port->env, &c->goodbye->timer, CLOSE_QUIET_MS);
     if (!c->is_ended) {
         start_reading(c); /* reading may be paused or not yet started */
     }
@@ -410,7 +418,6 @@ static struct conn *conn_create(struct uv_env *env, struct listener *lender)
 {
     struct conn *c = mem_alloc_zero(sizeof *c);
     c->port.env = &env->port;
-    c->close_timer.cb = on_close_timer;
     int failed = uv_tcp_init(&env->loop, &c->tcp);
     ensure(failed == 0);
     c->tcp.data = c;

@@ -135,7 +135,7 @@ const struct option options_server_table[] = {
     {"--maxclients", "N", OPTION_NUMBER, offsetof(struct options, node.max_clients),
      .min = 1, .max = LIMIT_CONNECTIONS, .fallback = "10000",
      .topic = OPTION_TOPIC_CLIENTS,
-     .help = "the most connections of clients to a node. It is lowered, with a warning, if\n"
+     .help = "the most connections of clients to a server. It is lowered, with a warning, if\n"
              "`ulimit -Hn` allows too few open files"},
     {"--client-order", "ORDER", OPTION_CHOICE, offsetof(struct options, node.client_order),
      .choices = client_orders, .fallback = "strict",

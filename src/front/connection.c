@@ -1,7 +1,5 @@
 #include "front/connection.h"
 
-#include <stdio.h>
-
 #include "base/assert.h"
 #include "base/mem.h"
 #include "front/resp/requests.h"
@@ -420,16 +418,15 @@ void connection_accept(struct front *f,
                        const char *peer,
                        const struct front_listener *listener)
 {
-    struct connection *c = mem_alloc_zero(sizeof *c);
+    const char *local = conn->local != NULL ? conn->local : listener->address;
+    struct connection *c = mem_alloc_zero(sizeof *c + strlen(local) + 1);
     c->front = f;
     c->conn = conn;
     list_init(&c->cork_link);
     conn->events = &socket_events;
     conn->owner = c;
-    if (conn->local != NULL) {
-        (void)snprintf(c->local, sizeof c->local, "%s", conn->local);
-    }
-    session_init(&c->session, f->server, peer, conn->local != NULL ? c->local : listener->address);
+    bytes_copy(c->local, bytes_of_text(local));
+    session_init(&c->session, f->server, peer, c->local);
     c->session.client.is_tls = listener->is_tls;
     if (listener->topology != NULL) {
         session_set_topology(&c->session, listener->topology);

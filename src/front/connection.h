@@ -23,8 +23,6 @@ struct connection {
     struct resp_outlined outlined; /* empty except during read() */
     struct input input;
     struct output output;
-    /* This is the address at which it came in. */
-    char local[CLIENT_ADDRESS_BYTES];
     struct list cork_link;  /* in front.corked */
     uint64_t corked_tick;   /* front.cork_ticks when it was linked */
     uint64_t multi_bytes;   /* bytes of MULTI and QUEUED replies at the end of the output */
@@ -38,6 +36,7 @@ struct connection {
     bool is_sending;        /* env_conn_write returned false: wait for drained() */
     bool is_stuck;          /* the client reads nothing, perhaps until it has written everything */
     bool is_evicted;        /* used too much memory; gets an error and is closed */
+    char local[];           /* the address at which it came in */
 };
 
 /* Takes a link of server.sessions. */

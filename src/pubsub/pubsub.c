@@ -295,10 +295,10 @@ void pubsub_destroy(struct pubsub *p)
 {
     if (p != NULL) {
         work_queue_deinit(p);
-        ensure(p->subscriptions.count == 0);
+        ensure(p->subscription_count == 0);
         topics_deinit(p);
         recent_deinit(&p->recent);
-        omap_deinit(&p->subscriptions);
+        hash_index_deinit(&p->subscriptions);
         buf_deinit(&p->key);
         buf_deinit(&p->fan_out.channel);
         buf_deinit(&p->fan_out.text);

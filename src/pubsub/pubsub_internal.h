@@ -118,8 +118,7 @@ struct work_queue {
     uint64_t steps; /* of this turn */
 };
 
-/* This is the message that has reached only some of its subscribers. The work queue waits for it.
- */
+/* This message has reached only some of its subscribers. The work queue waits for it. */
 struct fan_out {
     struct list rests; /* struct rest, one for each topic; empty if there is no such message */
     struct buf channel;
@@ -131,9 +130,10 @@ struct pubsub {
     struct omap topics;                    /* by kind and name */
     struct list by_kind[TOPIC_KIND_COUNT]; /* struct topic, oldest first */
     uint64_t topic_counts[TOPIC_KIND_COUNT];
-    struct omap subscriptions; /* by the addresses of subscriber and topic */
-    uint64_t name_bytes;       /* of all subscriptions */
-    uint64_t reserved_count;   /* see pubsub_reserve */
+    uint64_t subscription_count;
+    struct hash_index subscriptions; /* by the addresses of subscriber and topic */
+    uint64_t name_bytes;             /* of all subscriptions */
+    uint64_t reserved_count;         /* see pubsub_reserve */
     uint64_t reserved_bytes;
     uint64_t key_count;           /* subscriptions that keyspace notifications may reach */
     struct pubsub_record setting; /* the latest known; its count is 0 if there is none */

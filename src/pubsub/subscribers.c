@@ -24,8 +24,8 @@ struct pair {
     struct topic *topic;
 };
 
-/* This is the value of a row in pubsub.subscriptions, whose key is the pair. */
 struct subscription {
+    struct hash_link index_link; /* in pubsub.subscriptions, by its pair */
     struct pair pair;
     struct list owner_link;
     struct list topic_link;
@@ -41,11 +41,22 @@ struct rest {
 
 /* ---- subscribing ----------------------------------------------------------------------------- */
 
+static uint32_t hash_of(struct pair pair)
+{
+    return (uint32_t)omap_hash(bytes_of(&pair, sizeof pair), 0);
+}
+
 static struct subscription *find(const struct pubsub *p, struct pair pair)
 {
-    struct omap_item item;
-    bool is_there = omap_get(&p->subscriptions, bytes_of(&pair, sizeof pair), &item);
-    return is_there ? (struct subscription *)(void *)item.value->data : NULL;
+    struct hash_link *link =
+        p->subscription_count > 0 ? *hash_index_bucket(&p->subscriptions, hash_of(pair)) : NULL;
+    for (; link != NULL; link = link->next) {
+        struct subscription *s = container_of(link, struct subscription, index_link);
+        if (s->pair.owner == pair.owner && s->pair.topic == pair.topic) {
+            return s;
+        }
+    }
+    return NULL;
 }
 
 static void change_interest(struct pubsub *p, struct topic *t, bool is_more)
@@ -79,7 +90,7 @@ static struct subscriptions *subscriptions_of(struct pubsub *p, struct subscribe
 
 bool pubsub_has_room(const struct pubsub *p, size_t count, size_t name_bytes)
 {
-    return p->subscriptions.count + p->reserved_count + count <=
+    return p->subscription_count + p->reserved_count + count <=
                capacity_here(p->options.capacity, LIMIT_SUBSCRIPTIONS) &&
            p->name_bytes + p->reserved_bytes + name_bytes <=
                capacity_here(p->options.capacity, LIMIT_SUBSCRIPTIONS_BYTES);
@@ -99,12 +110,11 @@ void pubsub_subscribe(struct pubsub *p, struct subscriber *s, struct topic_name 
     if (find(p, pair) != NULL) {
         return;
     }
-    struct blob *blob = blob_create(sizeof(struct subscription));
-    struct subscription *subscription = (struct subscription *)(void *)blob->data;
-    subscription->pair = pair;
+    struct subscription *subscription = mem_alloc(sizeof *subscription);
+    *subscription = (struct subscription){.index_link.hash = hash_of(pair), .pair = pair};
     list_append(&pair.owner->by_kind[topic.kind], &subscription->owner_link);
     list_append(&pair.topic->subscriptions, &subscription->topic_link);
-    omap_put_later(&p->subscriptions, bytes_of(&pair, sizeof pair), blob);
+    hash_index_add(&p->subscriptions, &subscription->index_link, ++p->subscription_count);
     pair.owner->counts[topic.kind]++;
     pair.owner->total++;
     p->name_bytes += topic.name.size;
@@ -141,7 +151,9 @@ static bool end(struct pubsub *p, struct subscription *subscription)
     }
     list_remove(&subscription->owner_link);
     list_remove(&subscription->topic_link);
-    omap_remove(&p->subscriptions, bytes_of(&pair, sizeof pair));
+    hash_index_remove(&p->subscriptions, &subscription->index_link);
+    p->subscription_count--;
+    mem_free(subscription);
     pair.owner->counts[topic.kind]--;
     p->name_bytes -= topic.name.size;
     pair.owner->key_count -= topic_is_of_keys(topic) ? 1 : 0;

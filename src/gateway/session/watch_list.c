@@ -2,16 +2,20 @@
 
 #include "base/assert.h"
 #include "base/endian.h"
+#include "base/mem.h"
 
 void watch_list_init(struct watch_list *w)
 {
     *w = (struct watch_list){0};
-    omap_init(&w->versions);
 }
 
 void watch_list_deinit(struct watch_list *w)
 {
-    omap_deinit(&w->versions);
+    if (w->versions != NULL) {
+        omap_deinit(w->versions);
+        mem_free(w->versions);
+        w->versions = NULL;
+    }
 }
 
 void watch_list_clear(struct watch_list *w)
@@ -22,7 +26,7 @@ void watch_list_clear(struct watch_list *w)
 
 uint64_t watch_list_memory(const struct watch_list *w)
 {
-    return omap_memory(&w->versions);
+    return w->versions != NULL ? omap_memory(w->versions) : 0;
 }
 
 size_t watch_list_bytes(const struct watch_list *w)
@@ -33,12 +37,15 @@ size_t watch_list_bytes(const struct watch_list *w)
 void watch_list_add(struct watch_list *w, const struct txn_key *key, uint64_t version)
 {
     struct buf name = buf_empty(1 + LIMIT_KEY_BYTES);
-    if (omap_has(&w->versions, key_name(&name, key->database, key->key))) {
+    if (w->versions == NULL) {
+        w->versions = mem_alloc_zero(sizeof *w->versions);
+    }
+    if (omap_has(w->versions, key_name(&name, key->database, key->key))) {
         reached("server: watched a second time");
     } else {
         struct blob *value = blob_create(sizeof version);
         put_u64_le(value->data, version);
-        omap_put(&w->versions, buf_bytes(&name), value);
+        omap_put(w->versions, buf_bytes(&name), value);
         w->key_bytes += key->key.size;
         w->count++;
     }
@@ -48,7 +55,7 @@ void watch_list_add(struct watch_list *w, const struct txn_key *key, uint64_t ve
 void watch_list_compares(const struct watch_list *w, struct txn_compare *out)
 {
     const struct omap_node *at = NULL;
-    for (struct omap_item item; omap_next(&w->versions, &at, &item);) {
+    for (struct omap_item item; w->count > 0 && omap_next(w->versions, &at, &item);) {
         *out++ = (struct txn_compare){
             .database = item.key.data[0],
             .is_watched = true,

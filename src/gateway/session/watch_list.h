@@ -9,7 +9,7 @@
 struct watch_list {
     size_t count;
     /* private */
-    struct omap versions; /* (database, key) → version */
+    struct omap *versions; /* (database, key) → version; NULL while there is none */
     size_t key_bytes;
 };
 
