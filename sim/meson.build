@@ -12,6 +12,7 @@ sim_machine_sources = files(
     'machine/env_setup.c',
     'machine/file_names.c',
     'machine/inode.c',
+    'machine/io_threads.c',
     'machine/network.c',
     'machine/pipe.c',
     'machine/sockets.c',

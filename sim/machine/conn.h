@@ -57,6 +57,7 @@ struct sim_end {
     /* These fields are for a node's end. */
     struct sim_env *env;       /* NULL for a client, or until accepted */
     struct sim_socket *socket; /* exists from connect or accept to closed() */
+    struct sim_io_socket *io;  /* NULL unless an I/O thread may serve it */
     struct buf received;       /* arrived but not yet read */
     uint64_t over_us;          /* see sim_conn_over_us; 0 until then */
     uint64_t written_us;

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "sim/machine/internal.h"
+#include "sim/machine/io_threads.h"
 #include "sim/machine/tls.h"
 
 #define MILLION 1000000
@@ -225,7 +226,7 @@ static bool run_turn(struct sim_env *e)
 /* Runs one pass in the order of the real loop, which gives the node two turns (adapters/uv). */
 static void run_priced_pass(struct sim_env *e)
 {
-    sim_cpu_enter(e);
+    sim_cpu_enter(e, &e->cpu.loop);
     sim_cpu_charge(e, SIM_COST_POLL, 1);
     for (size_t left = e->inbox_count; left > 0 && !e->env.is_halted; left--) {
         fire_delivery(e);
@@ -235,7 +236,8 @@ static void run_priced_pass(struct sim_env *e)
         timers_fire(&e->timers, clock_us(e));
     }
     call_turn(e);
-    sim_cpu_leave(e);
+    sim_io_flush(e);
+    (void)sim_cpu_leave(e);
 }
 
 /* Carries out a halt or stop after the node's code has returned. Returns true if the node lives. */

@@ -10,6 +10,7 @@
 #include "base/crc.h"
 #include "base/mem.h"
 #include "sim/machine/conn.h"
+#include "sim/machine/io_threads.h"
 #include "sim/machine/tls.h"
 
 #define SILENT_PER_MILLE 700
@@ -57,7 +58,8 @@ static void read_if_due(struct sim_end *end)
 {
     bool has_news = end->received.size > 0 || (end->has_end && !end->is_end_told);
     bool is_paused = end->is_paused && end->is_connected; /* pausing cannot hide a failed connect */
-    if (end->socket == NULL || end->is_closed || is_paused || end->is_read_due || !has_news) {
+    if (end->socket == NULL || end->is_closed || is_paused || !has_news || sim_io_watch(end) ||
+        end->is_read_due) {
         return;
     }
     end->is_read_due = true;
@@ -212,7 +214,9 @@ static void fire_read(struct sim_end *end)
         return;
     }
     if (end->received.size > 0) {
-        give_bytes(end);
+        if (!sim_io_read(end)) {
+            give_bytes(end);
+        }
     } else if (end->has_end && !end->is_end_told) {
         end->is_end_told = true;
         note_over(end);
@@ -377,6 +381,9 @@ bool sim_net_write(struct env_conn *port, struct bytes bytes)
                 crc32c(0, bytes.data, bytes.size));
     end->ready_us = end->drained_us == e->world->now_us ? end->written_us : e->world->now_us;
     end->written_us = e->world->now_us;
+    if (sim_io_write(end, bytes)) {
+        return true;
+    }
     sim_cpu_charge(e, SIM_COST_WRITE, 1);
     sim_cpu_charge(e, SIM_COST_BYTE, bytes.size);
     sim_pipe_send(end, bytes);
@@ -426,6 +433,7 @@ void sim_net_close(struct env_conn *port)
     if (end->is_closed) {
         return;
     }
+    sim_io_close(end);
     end->is_closed = true;
     note_over(end);
     note_relinked(end);

@@ -87,12 +87,14 @@ static void fire_work_run(void *owner, void *item, uint64_t tag)
     e->place = SIM_PLACE_JOB;
     e->job_read_us = 0;
     e->job = work;
-    sim_cpu_enter(e);
+    struct sim_thread worker = {0};
+    sim_cpu_enter(e, &worker);
     work->run(work);
     /* The engine in memory says nothing about what RocksDB costs, so write-backs are free. */
-    if (work->crew != ENV_CREW_STORE) {
-        sim_cpu_leave(e);
+    if (work->crew == ENV_CREW_STORE) {
+        sim_cpu_waive_blocks(e);
     }
+    e->job_read_us += sim_cpu_leave(e);
     e->job = NULL;
     e->place = SIM_PLACE_OUTSIDE;
     if (e->disk.is_dead) {

@@ -5,6 +5,9 @@
  */
 #include "sim/measure/load.h"
 
+#include <stdlib.h>
+
+#include "base/assert.h"
 #include "base/mem.h"
 #include "peer/peers.h"
 
@@ -24,7 +27,7 @@ struct loop {
     uint64_t pipelines_left; /* in this phase */
     uint64_t unfinished;     /* pipelines that were sent before the window's end */
     double pipelines;        /* within the window */
-    uint64_t latency_us_max;
+    struct buf latencies_us; /* a uint64_t for each pipeline that overlaps the window */
 };
 
 struct loader {
@@ -88,7 +91,8 @@ static void count_pipeline(struct loop *loop, uint64_t sent_us, uint64_t now_us)
     uint64_t until_us = MIN(now_us, loop->until_us);
     if (from_us < until_us) {
         loop->pipelines += (double)(until_us - from_us) / (double)(now_us - sent_us);
-        loop->latency_us_max = MAX(loop->latency_us_max, now_us - sent_us);
+        uint64_t latency_us = now_us - sent_us;
+        buf_append(&loop->latencies_us, &latency_us, sizeof latency_us);
     }
     loop->pipelines_left -= loop->pipelines_left > 0 ? 1 : 0;
     loop->unfinished -= sent_us <= loop->until_us && loop->until_us < now_us ? 1 : 0;
@@ -149,6 +153,23 @@ static uint64_t run_phase(struct testbed *t,
     return t->world.now_us;
 }
 
+static int compare_times(const void *a, const void *b)
+{
+    uint64_t a_us = *(const uint64_t *)a;
+    uint64_t b_us = *(const uint64_t *)b;
+    return (a_us > b_us) - (a_us < b_us);
+}
+
+static void note_tail(struct buf *latencies_us, struct load_result *result)
+{
+    uint64_t *us = (uint64_t *)(void *)latencies_us->data;
+    size_t count = latencies_us->size / sizeof *us;
+    ensure(count > 0);
+    qsort(us, count, sizeof *us, compare_times);
+    result->latency_us_p99 = us[count * 99 / 100];
+    result->latency_us_max = us[count - 1];
+}
+
 struct load_result load_run(struct testbed *t, const struct load *load)
 {
     unsigned count = load->clients * load->machine_count;
@@ -158,6 +179,7 @@ struct load_result load_run(struct testbed *t, const struct load *load)
         .load = load,
         .prng = world_prng(&t->world, PURPOSE_LOAD),
         .text = buf_empty(SIZE_MAX),
+        .latencies_us = buf_empty(SIZE_MAX),
         .from_us = UINT64_MAX,
         .until_us = UINT64_MAX,
         .unfinished = tasks,
@@ -165,6 +187,7 @@ struct load_result load_run(struct testbed *t, const struct load *load)
     struct usage before[SIM_NODES_MAX] = {0};
     struct usage after[SIM_NODES_MAX] = {0};
     start(t, &loop, loaders, count);
+    testbed_run_for(t, load->warm_up_us);
     loop.from_us = run_phase(t, &loop, tasks * (1 + load->rounds / WARM_UP_PART), before);
     loop.until_us = run_phase(t, &loop, tasks * load->rounds, after);
     testbed_run_until_zero(t, &loop.unfinished);
@@ -181,10 +204,13 @@ struct load_result load_run(struct testbed *t, const struct load *load)
     struct load_result result = {
         .rate = requests * SECOND_US / window_us,
         .latency_us_mean = (double)tasks * window_us / loop.pipelines, /* by Little's law */
-        .latency_us_max = loop.latency_us_max,
     };
+    note_tail(&loop.latencies_us, &result);
+    buf_deinit(&loop.latencies_us);
     for (unsigned i = 0; i < t->network.machine_count; i++) {
-        double busy = (double)(after[i].cpu.used_ps - before[i].cpu.used_ps) / US_PS / window_us;
+        double busy =
+            (double)(after[i].cpu.loop.used_ps - before[i].cpu.loop.used_ps) / US_PS / window_us;
+        result.cores += (double)(after[i].cpu.used_ps - before[i].cpu.used_ps) / US_PS / window_us;
         result.busy_mean += busy / t->network.machine_count;
         result.busy_most = MAX(result.busy_most, busy);
         result.messages += (double)(after[i].messages - before[i].messages) / requests;

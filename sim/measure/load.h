@@ -15,15 +15,18 @@ struct load {
     unsigned machine_count;
     unsigned keys;
     unsigned value_bytes; /* 0 means 128. */
+    uint64_t warm_up_us;  /* The load runs at least so long before the window. */
     unsigned rounds;      /* The window lasts until the average task has sent so many pipelines. */
 };
 
 struct load_result {
     double rate; /* requests a second */
     double latency_us_mean;
+    uint64_t latency_us_p99;
     uint64_t latency_us_max;
-    double busy_mean; /* share of a core */
+    double busy_mean; /* the share of its time for which a loop works */
     double busy_most;
+    double cores;                  /* what all threads of all nodes use */
     double route_bytes_per_s_most; /* what the busiest route has carried */
     /* These are sums over all nodes, for one request. */
     double costs[SIM_COST_COUNT];

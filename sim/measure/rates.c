@@ -1,15 +1,19 @@
-/* This program prints the rates of a simulated cluster whose nodes have one core each. */
+/* This program prints the rates of a simulated cluster in virtual time. */
 #include <limits.h>
 #include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/core_budget.h"
+#include "env/io_policy.h"
 #include "placement/planner.h"
 #include "placement/splits.h"
+#include "sim/machine/io_threads.h"
 #include "sim/measure/load.h"
 
 #define LATENCY_US_MAX 90u /* A hop takes 50 µs on average. */
 #define STEADY_NODES 12u   /* Fewer nodes fall into step for a while, and need a longer window. */
+#define WARM_UP_US (2 * MS_US * IO_PERIOD_MS) /* I/O threads start after a period of load. */
 #define REST_US (2 * SECOND_US)
 
 /* sim/README.md says how these were fitted. Polls and bytes are only counted. */
@@ -18,10 +22,13 @@ static struct sim_prices prices = {
     .cpu_ps[SIM_COST_READ] = 6600000,
     .cpu_ps[SIM_COST_WRITE] = 14500000,
     .cpu_ps[SIM_COST_SYNC] = 80000000,
+    .cpu_ps[SIM_COST_HAND_OVER] = 500000,
+    .cpu_ps[SIM_COST_LOOK] = 1000000,
+    .cpu_ps[SIM_COST_WAKE] = 8600000,
 };
 
 static const char *const cost_names[SIM_COST_COUNT] =
-    {"blocks", "polls", "reads", "writes", "bytes", "syncs"};
+    {"blocks", "polls", "reads", "writes", "bytes", "syncs", "hand_overs", "wakes", "looks"};
 
 struct named_load {
     const char *name;
@@ -44,6 +51,9 @@ static const struct named_load loads[] = {
 
 enum setting {
     NODES,
+    HOSTS,
+    CORES,
+    IO_THREADS,
     GROUPS,
     KEYS,
     CLIENTS,
@@ -66,6 +76,9 @@ static struct {
     const char *help;
 } settings[SETTING_COUNT] = {
     [NODES] = {"--nodes", 3, SIM_NODES_MAX, "3"},
+    [HOSTS] = {"--hosts", 0, SIM_NODES_MAX, "with equally many nodes; one each"},
+    [CORES] = {"--cores", 0, SIM_CORES_MAX, "of a host; without it, each node has one"},
+    [IO_THREADS] = {"--io-threads", 0, SIM_IO_THREADS_MAX + 1, "of a node, with --cores"},
     [GROUPS] = {"--groups", 0, SIM_GROUPS_MAX - 1, "as many as the nodes would split into"},
     [KEYS] = {"--keys", 21000, 1000000, "21,000"},
     [CLIENTS] = {"--clients", 0, 5000, "connections to each gateway"},
@@ -126,6 +139,7 @@ static struct load load_of(const struct testbed *t, const char *name)
     load.clients = setting_or(CLIENTS, load.clients);
     load.rounds = setting_or(ROUNDS, load.rounds * MAX(1, STEADY_NODES / nodes));
     load.value_bytes = settings[VALUE_BYTES].value;
+    load.warm_up_us = settings[CORES].value > 0 ? WARM_UP_US : 0;
     load.keys = settings[KEYS].value;
     load.machine_count = setting_or(GATEWAYS, load.machine_count > 0 ? load.machine_count : nodes);
     load.machine_first = load.machine_count == 1 ? testbed_leader(t, 1) : 0;
@@ -136,16 +150,18 @@ static void measure(struct testbed *t, const char *name)
 {
     struct load load = load_of(t, name);
     struct load_result r = load_run(t, &load);
-    (void)printf("%s: nodes=%u groups=%u rate=%.0f mean_ms=%.2f max_ms=%.2f busy=%.2f "
-                 "busiest=%.2f link_mbit=%.1f messages=%.3f",
+    (void)printf("%s: nodes=%u groups=%u rate=%.0f mean_ms=%.2f p99_ms=%.2f max_ms=%.2f busy=%.2f "
+                 "busiest=%.2f cores=%.1f link_mbit=%.1f messages=%.3f",
                  name,
                  t->network.machine_count,
                  t->options.groups,
                  r.rate,
                  r.latency_us_mean / MS_US,
+                 (double)r.latency_us_p99 / MS_US,
                  (double)r.latency_us_max / MS_US,
                  r.busy_mean,
                  r.busy_most,
+                 r.cores,
                  r.route_bytes_per_s_most / SIM_MBIT,
                  r.messages);
     for (unsigned c = 0; c < SIM_COST_COUNT; c++) {
@@ -165,7 +181,7 @@ int main(int argc, char **argv)
         read_setting(argv[at], argv[at + 1]);
     }
     unsigned nodes = settings[NODES].value;
-    if (at == argc || settings[GATEWAYS].value > nodes) {
+    if (at == argc || settings[GATEWAYS].value > nodes || nodes % setting_or(HOSTS, nodes) != 0) {
         exit_with_usage();
     }
     prices.sync_wait_us = settings[SYNC_US].value;
@@ -174,6 +190,7 @@ int main(int argc, char **argv)
         .founders = MIN(nodes, IDENTITY_INITIAL_MEMBERS_MAX),
         .groups = setting_or(GROUPS, nodes > PLANNER_COPIES_WIDE ? splits_goal(nodes) : 1),
         .prices = &prices,
+        .hosts = settings[HOSTS].value,
         .latency_us_max = LATENCY_US_MAX,
         .log_segment_bytes = MIB,
         .log_segments = 64,
@@ -189,6 +206,11 @@ int main(int argc, char **argv)
     testbed_run_for(t, REST_US);
     testbed_settle(t);
     load_fill(t, settings[KEYS].value);
+    unsigned cores = settings[CORES].value;
+    if (cores > 0) {
+        unsigned cores_each = cores * setting_or(HOSTS, nodes) / nodes;
+        testbed_give_cores(t, cores, setting_or(IO_THREADS, cores_io_threads(cores_each)));
+    }
     for (; at < argc; at++) {
         testbed_run_for(t, REST_US / 4);
         measure(t, argv[at]);

@@ -11,6 +11,7 @@
 #include "protocol/jute.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
+#include "sim/machine/io_threads.h"
 
 #define SPREAD_AFTER_MS 1000u
 #define CLIENT_BYTES_MAX ((size_t)64 * MIB)
@@ -40,6 +41,7 @@ struct testbed *testbed_create(const struct testbed_options *options)
 void testbed_destroy(struct testbed *t)
 {
     for (unsigned i = 0; i < t->network.machine_count; i++) {
+        sim_io_destroy(&t->machines[i]);
         sim_env_deinit(&t->machines[i]);
     }
     sim_network_deinit(&t->network);
@@ -100,6 +102,7 @@ void testbed_add_machine(struct testbed *t)
         .cluster = is_founder ? t->founders : NULL,
         .groups = is_founder ? o->groups : 0,
         .spread_after_ms = SPREAD_AFTER_MS,
+        .host = o->hosts > 0 ? 1 + index % o->hosts : 0,
         .zone = o->zones != NULL ? o->zones[index] : NULL,
         .may_grow = true,
     };
@@ -176,6 +179,19 @@ void testbed_grow(struct testbed *t, unsigned nodes)
         testbed_run_for(t, gap_us);
     }
     testbed_settle(t);
+}
+
+void testbed_give_cores(struct testbed *t, unsigned cores, unsigned io_threads)
+{
+    ensure(cores > 0 && cores <= SIM_CORES_MAX);
+    for (unsigned i = 0; i < t->network.machine_count; i++) {
+        struct sim_env *e = &t->machines[i];
+        e->cpu.cores = &t->cores[t->options.hosts > 0 ? i % t->options.hosts : i];
+        e->cpu.cores->count = cores;
+        if (io_threads > 1) {
+            sim_io_start(e, io_threads - 1);
+        }
+    }
 }
 
 /* ---- clients --------------------------------------------------------------------------------- */

@@ -17,6 +17,7 @@ struct testbed_options {
     uint32_t groups;
     const char *const *zones;        /* of each machine; may be NULL */
     const struct sim_prices *prices; /* may be NULL */
+    unsigned hosts; /* The machines are dealt out to so many hosts; 0 gives each its own. */
     uint64_t latency_us_max;
     uint64_t log_segment_bytes; /* This and the rest are as in sim_env_options. */
     uint32_t log_segments;
@@ -30,6 +31,7 @@ struct testbed {
     struct world world;
     struct sim_network network;
     struct sim_env machines[SIM_NODES_MAX];
+    struct sim_cores cores[SIM_NODES_MAX]; /* by host */
     char founders[IDENTITY_INITIAL_MEMBERS_MAX * SIM_ADDRESS_BYTES];
 };
 
@@ -48,6 +50,8 @@ bool testbed_is_placed(const struct testbed *t);
 void testbed_settle(struct testbed *t);
 /* Adds machines until there are so many, and lets the cluster settle. */
 void testbed_grow(struct testbed *t, unsigned nodes);
+/* From now on, the nodes of a host share its cores. As in --io-threads, the loop is one of them. */
+void testbed_give_cores(struct testbed *t, unsigned cores, unsigned io_threads);
 /* Returns the index of the machine that leads the group. */
 unsigned testbed_leader(const struct testbed *t, uint32_t group);
 

@@ -266,6 +266,7 @@ unit_tests = {
         'log_stall',
         'near_leaders',
         'order',
+        'many_cores',
         'pipeline',
         'replication',
         'round_trips',
