@@ -169,6 +169,7 @@ static void suspend(struct connection *c, struct MHD_Connection *from, const cha
 {
     c->user = MHD_basic_auth_get_username_password(from, &c->password);
     c->request = (struct http_request){
+        .handler = c->mhd->handler,
         .conn = c->conn,
         .peer = c->peer,
         .path = path,

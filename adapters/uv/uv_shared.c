@@ -31,6 +31,7 @@ struct request {
 
 struct port {
     char address[UV_NUMERIC_BYTES];
+    uint16_t number;
     int fd;
     int feeds[LIMIT_SIBLINGS]; /* -1 for a child that does not listen here */
     uint32_t next;             /* whose turn it is */
@@ -40,7 +41,7 @@ struct port {
 };
 
 struct uv_dispatcher {
-    unsigned (*rank)(void *owner, uint32_t index);
+    unsigned (*rank)(void *owner, uint32_t index, uint16_t port);
     void *owner;
     int requests[2]; /* Its own end comes first. */
     uint32_t port_count;
@@ -105,11 +106,16 @@ void uv_env_share(struct uv_env *env, const struct uv_sharing *sharing)
     env->sharing = sharing;
 }
 
-bool uv_shared_has(const struct uv_env *env, const struct sockaddr_storage *where)
+static uint16_t port_of(const struct sockaddr_storage *where)
 {
     struct sockaddr_in start; /* Both families have the port at the same place. */
     memcpy(&start, where, sizeof start);
-    return env->sharing != NULL && env->sharing->is_shared(env->sharing, ntohs(start.sin_port));
+    return ntohs(start.sin_port);
+}
+
+bool uv_shared_has(const struct uv_env *env, const struct sockaddr_storage *where)
+{
+    return env->sharing != NULL && env->sharing->is_shared(env->sharing, port_of(where));
 }
 
 /* This waits for the dispatcher, which itself waits for nobody. */
@@ -142,7 +148,9 @@ int uv_shared_accept(int feed, struct sockaddr_storage *out_peer)
 
 /* ---- the dispatcher -------------------------------------------------------------------------- */
 
-struct uv_dispatcher *uv_dispatcher_create(unsigned (*rank)(void *owner, uint32_t index),
+struct uv_dispatcher *uv_dispatcher_create(unsigned (*rank)(void *owner,
+                                                            uint32_t index,
+                                                            uint16_t port),
                                            void *owner)
 {
     struct uv_dispatcher *d = mem_alloc_zero(sizeof *d);
@@ -178,7 +186,7 @@ int uv_dispatcher_leave(struct uv_dispatcher *d)
 /* Returns NULL with errno set if nobody can listen there. */
 static struct port *open_port(struct uv_dispatcher *d, const struct sockaddr_storage *where)
 {
-    struct port port = {.held = -1};
+    struct port port = {.number = port_of(where), .held = -1};
     uv_address_format(where, port.address, sizeof port.address);
     for (uint32_t k = 0; k < d->port_count; k++) {
         if (strcmp(d->ports[k].address, port.address) == 0) {
@@ -222,7 +230,7 @@ static bool pass_on(const struct uv_dispatcher *d, struct port *p)
     unsigned ranks[LIMIT_SIBLINGS];
     unsigned best = 0;
     for (uint32_t i = 0; i < LIMIT_SIBLINGS; i++) {
-        ranks[i] = p->feeds[i] >= 0 ? d->rank(d->owner, i) : 0;
+        ranks[i] = p->feeds[i] >= 0 ? d->rank(d->owner, i, p->number) : 0;
         best = MAX(best, ranks[i]);
     }
     struct iovec peer = {&p->held_peer, sizeof p->held_peer};

@@ -26,7 +26,9 @@ void uv_env_share(struct uv_env *env, const struct uv_sharing *sharing);
  * The processes of the highest rank get connections in turn, and those of rank 0 get none. A
  * dispatcher has neither a loop nor a thread, so its process may fork.
  */
-struct uv_dispatcher *uv_dispatcher_create(unsigned (*rank)(void *owner, uint32_t index),
+struct uv_dispatcher *uv_dispatcher_create(unsigned (*rank)(void *owner,
+                                                            uint32_t index,
+                                                            uint16_t port),
                                            void *owner);
 /* Waits until there is work, `wake_fd` is readable or the time is up, and does the work. */
 void uv_dispatcher_run(struct uv_dispatcher *d, int wake_fd, unsigned timeout_ms);

@@ -1,4 +1,5 @@
 # Alert rules for Prometheus. Give each cluster a job of its own, whose name begins with "dougong".
+# The nodes of a server with --nodes differ in the label "sibling". What they share alerts once.
 groups:
   - name: dougong
     rules:
@@ -19,11 +20,11 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} knows no leader for some groups."
+          summary: "{{ $labels.instance }}{{ with $labels.sibling }} #{{ . }}{{ end }} knows no leader for some groups."
           description: It cannot serve their keys. Run `dougong doctor`.
 
       - alert: DougongDiskFull
-        expr: dougong_disk_full == 1
+        expr: max without (sibling) (dougong_disk_full) == 1
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -39,11 +40,11 @@ groups:
           description: Writes get OOM. Delete keys, raise the limit, or change its policy.
 
       - alert: DougongNodeDown
-        expr: up{job=~"dougong.*"} == 0
+        expr: up{job=~"dougong.*"} == 0 or dougong_sibling_up == 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} gives no metrics."
+          summary: "{{ $labels.instance }}{{ with $labels.sibling }} #{{ . }}{{ end }} gives no metrics."
           description: Start the node, or take it out with `dougong remove`.
 
       - alert: DougongPeerUnreachable
@@ -69,7 +70,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "The link from {{ $labels.instance }} to node {{ $labels.peer }} is full."
+          summary: "The link from {{ $labels.instance }}{{ with $labels.sibling }} #{{ . }}{{ end }} to node {{ $labels.peer }} is full."
           description: Write less or widen the link. During a copy, lower --snapshot-rate.
 
       # A rolling restart has left the window before the alert fires.
@@ -78,7 +79,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "The groups of {{ $labels.instance }} keep changing their leaders."
+          summary: "The groups of {{ $labels.instance }}{{ with $labels.sibling }} #{{ . }}{{ end }} keep changing their leaders."
           description: Look for overload and lost packets, or raise --election-timeout.
 
       - alert: DougongUnavailable
@@ -92,10 +93,12 @@ groups:
 
       - alert: DougongDiskFilling
         expr: |
-          dougong_disk_free_bytes / dougong_disk_size_bytes < 0.1
-          or (
-            dougong_disk_free_bytes / dougong_disk_size_bytes < 0.4
-            and predict_linear(dougong_disk_free_bytes[1h], 4 * 3600) < dougong_disk_reserve_bytes
+          min without (sibling) (
+            dougong_disk_free_bytes / dougong_disk_size_bytes < 0.1
+            or (
+              dougong_disk_free_bytes / dougong_disk_size_bytes < 0.4
+              and predict_linear(dougong_disk_free_bytes[1h], 4 * 3600) < dougong_disk_reserve_bytes
+            )
           )
         for: 15m
         labels: {severity: warning}
@@ -109,7 +112,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Syncs of the log take more than 250 ms on {{ $labels.instance }}."
+          summary: "Syncs of the log take more than 250 ms on {{ $labels.instance }}{{ with $labels.sibling }} #{{ . }}{{ end }}."
           description: Writes wait for them. Give the node a faster disk, or one of its own.
 
       - alert: DougongLoopBusy
@@ -117,11 +120,11 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "The thread that runs commands on {{ $labels.instance }} is at its limit."
-          description: Spread the clients over the nodes, look for a hot key, or add a node.
+          summary: "The thread that runs commands on {{ $labels.instance }}{{ with $labels.sibling }} #{{ . }}{{ end }} is at its limit."
+          description: Spread the clients over the nodes, look for a hot key, or raise --nodes.
 
       - alert: DougongClientsNearLimit
-        expr: dougong_clients / dougong_clients_limit > 0.9
+        expr: sum without (sibling) (dougong_clients / dougong_clients_limit) > 0.9
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -133,7 +136,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "A transaction has been open on {{ $labels.instance }} for over a minute."
+          summary: "A transaction has been open on {{ $labels.instance }}{{ with $labels.sibling }} #{{ . }}{{ end }} for over a minute."
           description: Its keys stay locked. `dougong transactions` shows its groups.
 
       - alert: DougongMoveStuck
@@ -153,7 +156,8 @@ groups:
           description: Finish the upgrade.
 
       - alert: DougongCertificateExpiring
-        expr: dougong_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        expr: |
+          min without (sibling) (dougong_certificate_expiry_timestamp_seconds) - time() < 14 * 86400
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -5,6 +5,7 @@
 #include "env/env.h"
 
 #define HTTP_TYPE_JSON "application/json"
+#define HTTP_TYPE_METRICS "text/plain; version=0.0.4; charset=utf-8"
 
 enum http_status {
     HTTP_OK = 200,
@@ -22,6 +23,7 @@ enum http_status {
 
 /* A GET or HEAD. It and its texts are valid until it is answered or abandoned. */
 struct http_request {
+    struct http_handler *handler;
     const struct env_conn *conn;
     const char *peer;
     const char *path; /* decoded, and without the query */

@@ -5,9 +5,7 @@
 #include "base/numbers.h"
 
 static const struct route routes[] = {
-    {"/metrics",
-     .words = {"DOUGONG", "METRICS"},
-     .text_type = "text/plain; version=0.0.4; charset=utf-8"},
+    {"/metrics", .words = {"DOUGONG", "METRICS"}, .is_metrics = true},
     {"/api/status", .words = {"DOUGONG", "STATUS"}},
     {"/api/nodes", .words = {"DOUGONG", "NODES"}},
     {"/api/groups", .words = {"DOUGONG", "GROUPS"}},

@@ -10,9 +10,9 @@ struct route {
     const char *path;
     const char *words[ROUTE_WORDS_MAX]; /* The command must change nothing. */
     const char *parameter;              /* If the query has it, its value is the last argument. */
-    const char *keyword;   /* It precedes that value. Without one, the parameter is required. */
-    const char *text_type; /* The reply is a text of this type. With NULL it becomes JSON. */
-    bool shows_keys;       /* The reply names keys, whatever the user's rights to them. */
+    const char *keyword; /* It precedes that value. Without one, the parameter is required. */
+    bool is_metrics;     /* Any other reply becomes JSON. */
+    bool shows_keys;     /* The reply names keys, whatever the user's rights to them. */
 };
 
 /* Returns NULL if there is none. */

@@ -18,6 +18,11 @@ static void refuse(struct http_request *r, enum http_status status, const char *
     r->refuse(r, status, bytes_of_text(why));
 }
 
+static struct site_siblings *siblings_of(const struct http_request *r)
+{
+    return container_of(r->handler, struct site, handler)->siblings;
+}
+
 /* ---- replies --------------------------------------------------------------------------------- */
 
 /* A browser asks its user for credentials only after 401. */
@@ -63,14 +68,17 @@ static void on_reply(void *owner, struct bytes reply)
     const struct route *route = route_find(r->path);
     struct bytes rest = reply;
     struct resp_value first = {0};
+    r->work = NULL;
     if (resp_value_read(&rest, &first) != STATUS_OK) {
         refuse(r, HTTP_INTERNAL_ERROR, "the command has ended without a reply");
     } else if (first.type == RESP_TYPE_ERROR) {
         pass_error(r, &first);
     } else if (route == NULL) {
         send_asset(r);
-    } else if (route->text_type != NULL) {
-        r->respond(r, route->text_type, first.text);
+    } else if (route->is_metrics && siblings_of(r) != NULL) {
+        siblings_of(r)->scrape(siblings_of(r), r, first.text);
+    } else if (route->is_metrics) {
+        r->respond(r, HTTP_TYPE_METRICS, first.text);
     } else {
         pass_as_json(r, reply);
     }
@@ -125,12 +133,15 @@ static void answer_probe(struct http_request *r, const char *objection)
 static void handle(struct http_handler *handler, struct http_request *r)
 {
     const struct site *site = container_of(handler, struct site, handler);
+    struct site_siblings *siblings = site->siblings;
     if (strcmp(r->path, "/healthz") == 0) {
         answer_probe(r, NULL);
     } else if (strcmp(r->path, "/readyz") == 0) {
-        answer_probe(r, node_why_not_ready(site->node));
+        const char *own = node_why_not_ready(site->node);
+        answer_probe(r, siblings != NULL ? siblings->why_not_ready(siblings, own) : own);
     } else if (strcmp(r->path, "/startupz") == 0) {
-        answer_probe(r, node_why_not_started(site->node));
+        const char *own = node_why_not_started(site->node);
+        answer_probe(r, siblings != NULL ? siblings->why_not_started(siblings, own) : own);
     } else if (r->host == NULL) {
         refuse(r, HTTP_BAD_REQUEST, "the request has no Host header");
     } else if (!hosts_admit(&site->hosts, r->conn, r->host)) {
@@ -146,7 +157,11 @@ static void handle(struct http_handler *handler, struct http_request *r)
 
 static void abandon(struct http_request *r)
 {
-    inquiry_cancel(r->work);
+    if (r->work != NULL) {
+        inquiry_cancel(r->work);
+    } else {
+        siblings_of(r)->abandon(siblings_of(r), r);
+    }
 }
 
 const struct http_handler site_handler = {.handle = handle, .abandon = abandon};

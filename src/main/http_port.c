@@ -38,6 +38,10 @@ enum status http_port_open(void *ctx, struct node *node, struct tls *tls, struct
         .waives_certificates =
             o->http_auth_clients != NULL && strcasecmp(o->http_auth_clients, "no") == 0,
     };
+    if (p->sibling != NULL) {
+        server_site_init(&p->server, p->sibling, env, node);
+        p->site.siblings = &p->server.hooks;
+    }
     p->mhd = mhd_create(env, &p->site.handler, files);
     struct env_listener *listener = mhd_listener(p->mhd);
     bool has_tls = o->tls_port != 0;

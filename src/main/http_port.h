@@ -3,14 +3,16 @@
 #define MAIN_HTTP_PORT_H
 
 #include "config/options.h"
-#include "http/site.h"
+#include "main/siblings/server_site.h"
 
 struct tls;
 
 struct http_port {
     struct uv_env *env;
     const struct options *options;
+    const struct sibling *sibling; /* NULL without a supervisor */
     /* private */
+    struct server_site server;
     struct site site;
     struct mhd *mhd;
 };

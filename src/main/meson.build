@@ -24,6 +24,7 @@ main_lib = static_library(
         'rescue.c',
         'rescue_report.c',
         'siblings/directories.c',
+        'siblings/server_site.c',
         'siblings/sibling.c',
         'siblings/supervisor.c',
         'work_dir.c',

@@ -1,6 +1,6 @@
 metrics_lib = static_library(
     'room_metrics',
-    files('error_counts.c', 'exposition.c', 'latency.c', 'percentiles.c', 'rates.c', 'recent_events.c'),
+    files('error_counts.c', 'exposition.c', 'latency.c', 'merge.c', 'percentiles.c', 'rates.c', 'recent_events.c'),
     include_directories: root_inc,
     dependencies: [protocol_dep],
 )

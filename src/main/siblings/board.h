@@ -12,6 +12,7 @@
 
 /* Supervisor and nodes look at the board this often. */
 #define BOARD_TICK_MS 100u
+#define BOARD_STALLED_MS 1000u
 #define BOARD_CACHE_LINE_BYTES 64
 
 /* New connections go to the nodes that are furthest down this list, from STOPPING on. */
@@ -20,7 +21,7 @@ enum sibling_state {
     SIBLING_WAITING, /* It can do nothing until another one runs. */
     SIBLING_STARTING,
     SIBLING_STOPPING,
-    SIBLING_STALLED, /* The supervisor concludes this from missing ticks. */
+    SIBLING_STALLED, /* The others conclude this from missing ticks. */
     SIBLING_NOT_READY,
     SIBLING_LEAVING, /* It is ready, but is to be removed. */
     SIBLING_READY,
@@ -34,14 +35,24 @@ struct board_row {
     _Atomic uint64_t removed_tag; /* Another sibling has seen that this node is no member now. */
     _Atomic enum sibling_state state;
     _Atomic bool admits;       /* New siblings may join through it. */
+    _Atomic bool has_started;  /* as for /startupz; kept only with --http */
     _Atomic bool is_dismissed; /* It stops because it was removed. */
     _Atomic bool has_stayed;   /* No removal was left over from before the server's start. */
 };
 
 struct board {
     struct board_row rows[LIMIT_SIBLINGS];
-    _Atomic bool wants_stop; /* A client has sent SHUTDOWN. */
+    struct posting *postings; /* the metrics of each sibling; NULL without --http */
+    _Atomic uint64_t scrapes; /* the latest ticket for those */
+    _Atomic bool wants_stop;  /* A client has sent SHUTDOWN. */
 };
+
+static inline enum sibling_state board_state(const struct board_row *row, uint64_t now_ms)
+{
+    enum sibling_state state = row->state;
+    bool is_stalled = state > SIBLING_STALLED && now_ms > row->ticked_ms + BOARD_STALLED_MS;
+    return is_stalled ? SIBLING_STALLED : state;
+}
 
 static inline bool board_is_removed(const struct board_row *row)
 {

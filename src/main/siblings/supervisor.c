@@ -26,13 +26,13 @@
 #include "adapters/uv/uv_log.h"
 #include "main/children.h"
 #include "main/siblings/directories.h"
+#include "main/siblings/server_site.h"
 #include "verbs/net/ask.h"
 #include "verbs/usage.h"
 
 #define PAUSE_MS_MIN 100u
 /* A node that has run for this long begins with the shortest pause again. */
 #define PAUSE_MS_MAX 10000u
-#define STALLED_MS 1000u
 /* At the start, connections wait so long for all nodes, or the quickest would get them all. */
 #define GATHER_MS 1500u
 
@@ -77,16 +77,21 @@ static bool says(const struct supervisor *s, enum env_level level)
 
 /* ---- connections ----------------------------------------------------------------------------- */
 
-static unsigned rank_of(void *owner, uint32_t index)
+static unsigned rank_of(void *owner, uint32_t index, uint16_t port)
 {
     const struct supervisor *s = owner;
     const struct board_row *row = &s->board->rows[index];
-    enum sibling_state state = row->state;
+    enum sibling_state state = board_state(row, s->now_ms);
     if (state < SIBLING_STOPPING || s->now_ms < s->gathered_ms) {
         return 0;
     }
-    bool is_stalled = state > SIBLING_STALLED && s->now_ms > row->ticked_ms + STALLED_MS;
-    return is_stalled ? SIBLING_STALLED : state;
+    const char *http = s->configuration->options.http;
+    if (http == NULL || address_port(bytes_of_text(http)) != port) {
+        return state;
+    }
+    /* The first of the best members gets all, or the console would mix what several nodes saw. */
+    unsigned fitness = 2 * state + (row->admits ? 1 : 0);
+    return fitness * LIMIT_SIBLINGS - index;
 }
 
 static void gather(struct supervisor *s)
@@ -323,6 +328,9 @@ int supervisor_run(struct configuration *c, supervisor_serve *serve)
     s.board =
         mmap(NULL, sizeof *s.board, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     ensure(s.board != MAP_FAILED);
+    if (c->options.http != NULL) {
+        server_site_share(s.board, c->siblings);
+    }
     s.dispatcher = uv_dispatcher_create(rank_of, &s);
     children_init(&s.processes);
     int exit_status = supervise(&s);

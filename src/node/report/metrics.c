@@ -1,13 +1,13 @@
-/* This file answers DOUGONG METRICS with the figures that have a name for Prometheus. */
+#include "node/report/metrics.h"
+
 #include "node/report/figures.h"
 #include "protocol/resp_writer.h"
 
-void node_write_metrics(struct node *node, int resp, struct buf *reply)
+void node_append_metrics(struct node *node, struct buf *text)
 {
     struct readings r = {.node = node};
     struct exposition e;
-    struct buf text = buf_empty(LIMIT_VALUE_BYTES);
-    exposition_init(&e, &text);
+    exposition_init(&e, text);
     for (const struct figure *f = figures; f < figures + figure_count; f++) {
         if (f->read != NULL) {
             f->read(&r);
@@ -22,7 +22,13 @@ void node_write_metrics(struct node *node, int resp, struct buf *reply)
             exposition_value(&e, f->value(&r));
         }
     }
-    resp_write_verbatim(reply, resp, "txt", buf_bytes(&text));
     exposition_deinit(&e);
+}
+
+void node_write_metrics(struct node *node, int resp, struct buf *reply)
+{
+    struct buf text = buf_empty(LIMIT_VALUE_BYTES);
+    node_append_metrics(node, &text);
+    resp_write_verbatim(reply, resp, "txt", buf_bytes(&text));
     buf_deinit(&text);
 }

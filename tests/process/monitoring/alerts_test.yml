@@ -316,3 +316,44 @@ tests:
         exp_samples:
           - {labels: '{job="dougong-bad",alertname="DougongNodeDown"}', value: 3}
           - {labels: '{job="dougong-bad",alertname="DougongMajorityLost"}', value: 1}
+
+  - name: Siblings
+    interval: 1m
+    input_series:
+      - series: dougong_sibling_up{job="dougong-good",sibling="1"}
+        values: 1x60
+      - series: dougong_sibling_up{job="dougong-good",sibling="2"}
+        values: 1x60
+      - series: dougong_sibling_up{job="dougong-bad",sibling="1"}
+        values: 1x60
+      - series: dougong_sibling_up{job="dougong-bad",sibling="2"}
+        values: 1x60
+      - series: dougong_sibling_up{job="dougong-bad",sibling="3"}
+        values: 0x60
+      - series: dougong_clients{job="dougong-good",sibling="1"}
+        values: 80x60
+      - series: dougong_clients{job="dougong-good",sibling="2"}
+        values: 5x60
+      - series: dougong_clients_limit{job="dougong-good",sibling="1"}
+        values: 100x60
+      - series: dougong_clients_limit{job="dougong-good",sibling="2"}
+        values: 100x60
+      - series: dougong_clients{job="dougong-bad",sibling="1"}
+        values: 50x60
+      - series: dougong_clients{job="dougong-bad",sibling="2"}
+        values: 45x60
+      - series: dougong_clients_limit{job="dougong-bad",sibling="1"}
+        values: 100x60
+      - series: dougong_clients_limit{job="dougong-bad",sibling="2"}
+        values: 100x60
+      - series: dougong_disk_full{job="dougong-bad",sibling="1"}
+        values: 1x60
+      - series: dougong_disk_full{job="dougong-bad",sibling="2"}
+        values: 1x60
+    promql_expr_test:
+      - expr: count by (job, alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{job="dougong-bad",alertname="DougongNodeDown"}', value: 1}
+          - {labels: '{job="dougong-bad",alertname="DougongClientsNearLimit"}', value: 1}
+          - {labels: '{job="dougong-bad",alertname="DougongDiskFull"}', value: 1}

@@ -2,6 +2,7 @@
 #include "harness.h"
 #include "metrics/error_counts.h"
 #include "metrics/exposition.h"
+#include "metrics/merge.h"
 
 struct page {
     struct buf text;
@@ -88,4 +89,22 @@ TEST(an_error_with_a_zero_byte_makes_one_series)
     error_counts_note(&counts, bytes_of("-A\0B c\r\n", 8));
     error_counts_note(&counts, bytes_of("-A\0B c\r\n", 8));
     CHECK_EQ(counts.size, 1u);
+}
+
+#define HEAD(name) "# HELP " name " x\n# TYPE " name " gauge\n"
+
+TEST(merged_texts_have_each_metric_once_whoever_has_its_series)
+{
+    struct bytes texts[] = {
+        {0},
+        bytes_of_text(HEAD("a") "a 1\n" HEAD("b") HEAD("c") "c{k=\"{ #\"} 2\n"),
+        bytes_of_text(HEAD("a") "a 3\n" HEAD("b") "b 4\n" HEAD("c")),
+    };
+    struct buf merged = buf_empty(BUF_UNBOUNDED);
+    metrics_merge(texts, 3, "n", &merged);
+    CHECK_BYTES(buf_bytes(&merged),
+                bytes_of_text("# HELP a x\n# TYPE a gauge\na{n=\"2\"} 1\na{n=\"3\"} 3\n"
+                              "# HELP b x\n# TYPE b gauge\nb{n=\"3\"} 4\n"
+                              "# HELP c x\n# TYPE c gauge\nc{n=\"2\",k=\"{ #\"} 2\n"));
+    buf_deinit(&merged);
 }
