@@ -428,6 +428,10 @@ MUST_CHECK enum status cluster_order_split(void *owner,
                                            struct error *error);
 /* Appends which splits are planned, or why none is. */
 void cluster_growth_describe(const struct cluster *c, struct buf *out);
+/* Returns the share of a core that this node's loop has lately used. */
+uint32_t cluster_loop_percent(const struct cluster *c);
+/* See splits_nodes_to_gain. Only the nodes of the metadata group know; the others return 0. */
+uint32_t cluster_nodes_to_gain(const struct cluster *c);
 
 /* catch_up.c */
 /* Notes the commit index of an append that the replica here has just received from its leader. */

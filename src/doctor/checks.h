@@ -71,7 +71,7 @@ check_fn check_link_full, add_voters_behind_in_time;
 check_fn check_disk_full, check_disk_filling, check_disk_slow, check_clock_skew,
     check_time_disputed, check_time_ahead, check_mixed_builds, check_shared_host, check_certificate;
 /* checks_load.c */
-check_fn check_hot_key, check_cross_group, check_old_transaction;
+check_fn check_hot_key, check_cross_group, check_old_transaction, check_idle_cores;
 /* checks_zones.c */
 check_fn check_leader_misplaced, check_vote_kept;
 /* checks_limit.c */

@@ -69,6 +69,11 @@ enum health_figure {
     HEALTH_AWAITS_RESTORE,   /* It is loading then too. */
     HEALTH_MISPLACED_GROUPS, /* that it leads although it is far, or outside the leader zone */
     HEALTH_IS_NON_VOTING,    /* by its options, which the map may not have yet */
+    HEALTH_LOOP_PERCENT,
+    HEALTH_CORES,
+    HEALTH_IDLE_CORES,
+    HEALTH_SIBLINGS,      /* with this node; 0 without a supervisor */
+    HEALTH_NODES_TO_GAIN, /* see splits_nodes_to_gain */
     HEALTH_FIGURE_COUNT
 };
 

@@ -29,7 +29,7 @@ struct program {
     struct uv_env *env;
     struct node *node;
     struct sibling *sibling; /* NULL without a supervisor */
-    struct env_timer trim;
+    struct env_timer tick;
     bool is_terminated; /* by a signal */
 };
 
@@ -78,10 +78,13 @@ static void on_signal(void *owner, int signal_number)
     }
 }
 
-static void trim_heap(struct env_timer *timer)
+static void tick(struct env_timer *timer)
 {
-    struct program *program = container_of(timer, struct program, trim);
+    struct program *program = container_of(timer, struct program, tick);
     large_blocks_trim();
+    const struct sibling *sibling = program->sibling;
+    process_watch_cores(uv_env_port(program->env),
+                        sibling != NULL ? sibling->server.node_count : 1);
     env_timer_start(uv_env_port(program->env), timer, LARGE_BLOCKS_TRIM_MS);
 }
 
@@ -172,7 +175,7 @@ static int run_node(struct configuration *c, struct sibling *sibling, bool *out_
     const struct options *options = &c->options;
     struct addresses lists;
     struct node_options node_options = node_options_of(c, &lists);
-    struct program program = {.env = create_env(sibling), .sibling = sibling, .trim.cb = trim_heap};
+    struct program program = {.env = create_env(sibling), .sibling = sibling, .tick.cb = tick};
     uv_env_set_log_level(program.env, c->log_level);
     node_options.store_files = uv_env_keep_files(program.env, STORE_FILES_MIN, STORE_FILES_MAX);
     if (node_options.store_files == 0) {
@@ -198,7 +201,7 @@ static int run_node(struct configuration *c, struct sibling *sibling, bool *out_
     } else if (!options->only_checks) {
         uv_env_on_signal(program.env, on_signal, &program);
         uv_env_catch_sighup(program.env);
-        trim_heap(&program.trim);
+        tick(&program.tick);
         if (sibling != NULL) {
             sibling_watch(sibling, program.node);
         }

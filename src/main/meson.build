@@ -17,6 +17,7 @@ main_lib = static_library(
         'configuration.c',
         'cores.c',
         'http_port.c',
+        'idle_cores.c',
         'local.c',
         'loopback.c',
         'memory.c',

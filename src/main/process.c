@@ -8,7 +8,19 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include "main/cores.h"
+#include "main/idle_cores.h"
+
 #define LINE_BYTES 256u
+/* The cores are watched only while the loop works for one of so many parts of its time. */
+#define WATCHED_LOOP_PARTS 4u
+
+static struct {
+    struct core_times times;
+    uint64_t loop_us;
+    uint32_t usable;
+    uint32_t idle;
+} watched;
 
 static uint64_t micros(const struct timeval *time)
 {
@@ -38,6 +50,8 @@ static uint64_t resident_bytes(void)
 void process_describe(struct node_process *out)
 {
     *out = (struct node_process){.id = getpid(), .resident_bytes = resident_bytes()};
+    out->cores = watched.usable;
+    out->idle_cores = watched.idle;
     struct rusage usage;
     if (getrusage(RUSAGE_SELF, &usage) == 0) {
         out->user_us = micros(&usage.ru_utime);
@@ -65,6 +79,26 @@ uint64_t process_loop_cpu_us(struct env *env)
         return 0;
     }
     return micros(&usage.ru_utime) + micros(&usage.ru_stime);
+}
+
+/* Siblings get equal shares of the clients and the groups, so they use about as much. */
+void process_watch_cores(struct env *env, uint32_t siblings)
+{
+    struct core_times times = {.now_us = env_now_us(env)};
+    uint64_t loop_us = process_loop_cpu_us(env);
+    struct rusage usage;
+    cpu_set_t mask;
+    if (watched.times.now_us == 0) {
+        watched.usable = cores_usable();
+    }
+    if ((loop_us - watched.loop_us) * WATCHED_LOOP_PARTS >= times.now_us - watched.times.now_us &&
+        getrusage(RUSAGE_SELF, &usage) == 0 && sched_getaffinity(0, sizeof mask, &mask) == 0) {
+        times.idle_us = idle_cores_read_us("/proc/stat", &mask);
+        times.server_us = siblings * (micros(&usage.ru_utime) + micros(&usage.ru_stime));
+    }
+    watched.idle = idle_cores_between(watched.times, times, watched.usable);
+    watched.times = times;
+    watched.loop_us = loop_us;
 }
 
 static void end_by_signal(int number)

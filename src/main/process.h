@@ -8,6 +8,8 @@
 void process_describe(struct node_process *out);
 /* This implements node_options.loop_cpu_us. */
 uint64_t process_loop_cpu_us(struct env *env);
+/* Call it on the loop about once a second, with the number of nodes that share the cores. */
+void process_watch_cores(struct env *env, uint32_t siblings);
 
 /* Lets SIGTERM and SIGINT end process 1 of a container, for which the kernel would drop them. */
 void process_heed_signals(void);

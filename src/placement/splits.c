@@ -28,6 +28,8 @@
 #define PRICE_OF_PIPELINED_READS 2.0
 /* A smaller share of requests across the new borders never prevents a split. */
 #define CROSSING_FREE 0.05
+/* More nodes are worth advising if they make a cluster so much faster. */
+#define GAIN_MIN 1.3
 
 #define SAY(text, ...) ((void)snprintf((text), SPLITS_TEXT_BYTES, __VA_ARGS__))
 
@@ -136,7 +138,7 @@ uint32_t splits_goal(uint32_t nodes)
     return goal;
 }
 
-bool splits_are_ruled_out(const struct map *map, char out_text[SPLITS_TEXT_BYTES])
+static bool do_options_forbid(const struct map *map, char out_text[SPLITS_TEXT_BYTES])
 {
     uint32_t unable = node_with(map, MAP_SPLITTING_NEVER);
     uint32_t unwilling = node_with(map, MAP_SPLITTING_OFF);
@@ -146,13 +148,23 @@ bool splits_are_ruled_out(const struct map *map, char out_text[SPLITS_TEXT_BYTES
         SAY(out_text, "none: node %" PRIu32 " has --split off", unwilling);
     } else if (map->has_chosen_groups && node_with(map, MAP_SPLITTING_ON) == 0) {
         SAY(out_text, "none: founded with --groups, and no node has --split on");
-    } else if (count_wanted(map) <= map_copies(map)) {
-        SAY(out_text,
-            "none: up to %s nodes each hold all data",
-            map_copies(map) == MAP_COPIES_MAX ? "five" : "three");
     } else {
         return false;
     }
+    return true;
+}
+
+bool splits_are_ruled_out(const struct map *map, char out_text[SPLITS_TEXT_BYTES])
+{
+    if (do_options_forbid(map, out_text)) {
+        return true;
+    }
+    if (count_wanted(map) > map_copies(map)) {
+        return false;
+    }
+    SAY(out_text,
+        "none: up to %s nodes each hold all data",
+        map_copies(map) == MAP_COPIES_MAX ? "five" : "three");
     return true;
 }
 
@@ -254,6 +266,13 @@ static double hottest_share(const struct traffic *traffic)
     return (double)most / (double)(2 * traffic->total);
 }
 
+static double price_of(double crossing, double writes, double reads)
+{
+    return PRICE_OF_GROUPS * (1 + (PRICE_OF_CROSSING - 1) * crossing) +
+           (PRICE_OF_PIPELINED_WRITES - PRICE_OF_GROUPS) * writes +
+           (PRICE_OF_PIPELINED_READS - PRICE_OF_GROUPS) * reads;
+}
+
 /* The busiest node keeps its share of all copies, or at least the hottest band (SPLIT-23). */
 static bool is_too_dear(const struct decision *d, char out_text[SPLITS_TEXT_BYTES])
 {
@@ -268,9 +287,7 @@ static bool is_too_dear(const struct decision *d, char out_text[SPLITS_TEXT_BYTE
     double hottest = hottest_share(d->facts->traffic);
     double held = (double)map_copies(d->map) / d->nodes;
     double kept = MAX(hottest, held);
-    double price = PRICE_OF_GROUPS * (1 + (PRICE_OF_CROSSING - 1) * crossing) +
-                   (PRICE_OF_PIPELINED_WRITES - PRICE_OF_GROUPS) * writes +
-                   (PRICE_OF_PIPELINED_READS - PRICE_OF_GROUPS) * reads;
+    double price = price_of(crossing, writes, reads);
     if (dearer >= CROSSING_FREE && kept * price > 1) {
         SAY(out_text,
             "none: %.0f %% of the requests would cross the new borders%s, which costs more than "
@@ -391,4 +408,37 @@ enum status splits_order(struct map *draft,
                          LIMIT_GROUPS);
     }
     return map_plan_split(draft, cut.parent, cut.border, error);
+}
+
+/* ---- advice ---------------------------------------------------------------------------------- */
+
+static double share_across_bands(const struct traffic *traffic, enum traffic_kind kind)
+{
+    uint64_t count = 0;
+    for (uint32_t low = 0; low < BAND_COUNT; low++) {
+        for (uint32_t high = low + 1; high < BAND_COUNT; high++) {
+            count += traffic->counts[kind][low][high];
+        }
+    }
+    return (double)count / (double)traffic->total;
+}
+
+/* This reckons like is_too_dear, but with a border after each band, to be safe. */
+uint32_t splits_nodes_to_gain(const struct map *map, const struct traffic *traffic)
+{
+    char reason[SPLITS_TEXT_BYTES];
+    if (traffic->total < SPLITS_SAMPLES_MIN) {
+        return 0;
+    }
+    double price = price_of(share_across_bands(traffic, TRAFFIC_REQUESTS),
+                            share_across_bands(traffic, TRAFFIC_PIPELINED_WRITES),
+                            share_across_bands(traffic, TRAFFIC_PIPELINED_READS));
+    uint32_t copies = map_copies(map);
+    uint32_t nodes = count_wanted(map);
+    double kept_most = (double)copies / MAX(nodes, copies) / price / GAIN_MIN;
+    if (hottest_share(traffic) > kept_most ||
+        (do_options_forbid(map, reason) && kept_most * (map->group_count - 1) < copies)) {
+        return 0;
+    }
+    return MAX((uint32_t)(copies / kept_most), PLANNER_COPIES_WIDE) + 1;
 }

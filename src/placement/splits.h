@@ -39,6 +39,11 @@ struct split_choice {
 uint32_t splits_goal(uint32_t nodes);
 /* Returns true, and the reason, if the map alone rules out automatic splits (SPLIT-22). */
 bool splits_are_ruled_out(const struct map *map, char out_text[SPLITS_TEXT_BYTES]);
+/*
+ * Returns how many nodes it takes to relieve the busiest one clearly, with the splits that would
+ * follow. Returns 0 if no number does, or if the traffic is too little to tell.
+ */
+uint32_t splits_nodes_to_gain(const struct map *map, const struct traffic *traffic);
 struct split_choice splits_choose(const struct map *map, const struct split_facts *facts);
 /*
  * Plans the split that an operator has asked for, of the largest group if `group` is 0. It fails as

@@ -75,6 +75,17 @@ static void measure_loop(struct cluster *c)
     g->cpu_us = cpu_us;
 }
 
+uint32_t cluster_loop_percent(const struct cluster *c)
+{
+    return (uint32_t)c->growth->busy_percent;
+}
+
+uint32_t cluster_nodes_to_gain(const struct cluster *c)
+{
+    bool gets_samples = c->groups[NODE_GROUP_METADATA].replica != NULL;
+    return gets_samples ? splits_nodes_to_gain(c->map, &c->growth->traffic) : 0;
+}
+
 static bool leads_data(const struct cluster *c)
 {
     group_set_each(g, c->held) {

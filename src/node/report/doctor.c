@@ -51,6 +51,11 @@ static void note_machine(struct node *node, uint64_t *figures)
     readings_of_process(&r);
     note_time(node, figures);
     figures[HEALTH_CPU_US] = r.process.user_us + r.process.system_us;
+    figures[HEALTH_LOOP_PERCENT] = cluster_loop_percent(&node->cluster);
+    figures[HEALTH_CORES] = r.process.cores;
+    figures[HEALTH_IDLE_CORES] = r.process.idle_cores;
+    figures[HEALTH_SIBLINGS] = node->options.config.sibling_count;
+    figures[HEALTH_NODES_TO_GAIN] = cluster_nodes_to_gain(&node->cluster);
     figures[HEALTH_MEMORY_BYTES] = r.process.resident_bytes;
     figures[HEALTH_DISK_FREE_BYTES] = node->disk.watch.free;
     figures[HEALTH_DISK_TOTAL_BYTES] = node->disk.watch.total;

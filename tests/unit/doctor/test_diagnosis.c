@@ -25,6 +25,7 @@ struct story {
     bool is_silent;
     bool is_unheard;
     bool is_filling;
+    bool is_busy; /* This holds for all nodes, which have many idle cores. */
     enum map_health health;
     const char *mend; /* The first finding's must contain this. */
     const char *problem;
@@ -55,6 +56,13 @@ static void write_report(const struct story *s, uint32_t node, struct buf *out)
     struct buf links = buf_empty(KIB);
     buf_init(&peers, KIB);
     buf_init(&replicas, KIB);
+    if (s->is_busy) {
+        h.figures[HEALTH_LOOP_PERCENT] = 95;
+        h.figures[HEALTH_CORES] = 16;
+        h.figures[HEALTH_CLIENTS] = 64;
+        h.figures[HEALTH_IDLE_CORES] = 12;
+        h.figures[HEALTH_NODES_TO_GAIN] = 6;
+    }
     if (is_about(s, node)) {
         h.figures[s->figure] = s->value;
         replica.applied -= s->behind;
@@ -163,6 +171,45 @@ TEST(a_figure_is_a_finding_from_its_threshold_on)
         s.value = rows[i].bad;
         CHECK_TEXT(found(s), rows[i].text);
     }
+}
+
+TEST(more_nodes_are_advised_only_where_they_help)
+{
+    static const struct {
+        uint32_t more_nodes;
+        enum health_figure figure;
+        uint64_t silent;
+        uint64_t advised;
+    } rows[] = {
+        {2, HEALTH_LOOP_PERCENT, 70, 71},
+        {0, HEALTH_IDLE_CORES, 5, 6},
+        {0, HEALTH_CORES, 7, 8},
+        {0, HEALTH_CLIENTS, 63, 64},
+        {0, HEALTH_NODES_TO_GAIN, 13, 12},
+        {2, HEALTH_NODES_TO_GAIN, 0, 6},
+        {2, HEALTH_REQUEST_RATE, 33, 34},
+        {0, HEALTH_SCRIPT_AGE_MS, 1000, 999},
+        {0, HEALTH_HOT_KEY_RATE, 500, 499},
+        {2, HEALTH_LEVEL, LEVEL_HOSTS - 1, LEVEL_HOSTS},
+    };
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
+        struct story s = {.more_nodes = rows[i].more_nodes,
+                          .figure = rows[i].figure,
+                          .value = rows[i].silent,
+                          .is_busy = true};
+        CHECK_TEXT(found(s), "0");
+        s.value = rows[i].advised;
+        s.mend = "--nodes auto";
+        CHECK_TEXT(found(s), "0 idle-cores");
+    }
+    struct story shared = {.more_nodes = 1,
+                           .figure = HEALTH_SIBLINGS,
+                           .is_busy = true,
+                           .host = "a"};
+    CHECK(strstr(found(shared), "idle-cores") == NULL);
+    shared.value = 2;
+    CHECK(strstr(found(shared), "idle-cores") != NULL);
+    CHECK(strstr(found((struct story){.is_busy = true, .is_silent = true}), "idle-cores") == NULL);
 }
 
 TEST(slow_answers_are_neither_skew_nor_lag)

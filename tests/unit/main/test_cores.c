@@ -8,6 +8,7 @@
 #include "harness.h"
 #include "main/cgroup.h"
 #include "main/cores.h"
+#include "main/idle_cores.h"
 
 static void put(const char *root, const char *name, const char *text)
 {
@@ -70,4 +71,31 @@ TEST(four_cores_get_a_node)
     CHECK_EQ(cores_nodes(7), 1u);
     CHECK_EQ(cores_nodes(8), 2u);
     CHECK_EQ(cores_nodes(1024), 32u);
+}
+
+TEST(only_cores_of_the_mask_and_the_quota_are_idle)
+{
+    char root[] = "/tmp/dougong-cores-XXXXXX";
+    char path[PATH_MAX];
+    cpu_set_t mask;
+    CPU_ZERO(&mask);
+    CPU_SET(0, &mask);
+    CPU_SET(12, &mask);
+    CHECK(mkdtemp(root) != NULL);
+    (void)snprintf(path, sizeof path, "%s/stat", root);
+    CHECK_EQ(idle_cores_read_us(path, &mask), 0u);
+    put(root,
+        "stat",
+        "cpu  12 1 1 999 9 1\ncpu0 1 1 1 90 10 7\ncpu1 1 1 1 500 0 7\ncpu12 1 1 1 200 0 7\nintr "
+        "5\n");
+    CHECK_EQ(idle_cores_read_us(path, &mask), 3 * SECOND_US);
+    CHECK_EQ(nftw(root, remove_one, 8, FTW_DEPTH | FTW_PHYS), 0);
+
+    struct core_times before = {.now_us = 100, .idle_us = 100, .server_us = 100};
+    struct core_times after = {.now_us = 200, .idle_us = 1090, .server_us = 400};
+    CHECK_EQ(idle_cores_between(before, after, 16), 10u);
+    CHECK_EQ(idle_cores_between(before, after, 8), 5u);
+    CHECK_EQ(idle_cores_between(before, after, 2), 0u);
+    before.idle_us = 0;
+    CHECK_EQ(idle_cores_between(before, after, 16), 0u);
 }

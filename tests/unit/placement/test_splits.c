@@ -289,3 +289,23 @@ TEST(an_order_ignores_all_but_what_is_impossible)
     CHECK_EQ(map->group_count - 1, BAND_COUNT + 4); /* Four founded borders lie inside bands. */
     map_destroy(map);
 }
+
+TEST(more_nodes_gain_only_if_the_work_can_spread)
+{
+    struct map *map = grown(3, 1);
+    CHECK_EQ(splits_nodes_to_gain(map, &traffic), 0u);
+    work(100);
+    CHECK_EQ(splits_nodes_to_gain(map, &traffic), 12u);
+    work(0);
+    CHECK_EQ(splits_nodes_to_gain(map, &traffic), 6u);
+    traffic_add(&traffic, TRAFFIC_REQUESTS, 5, 5, 200 * BAND_COUNT);
+    CHECK_EQ(splits_nodes_to_gain(map, &traffic), 0u);
+    map_destroy(map);
+    for (uint32_t groups = 1; groups <= 16; groups *= 16) {
+        map = grown(3, groups);
+        work(0);
+        map_node(map, 2)->splitting = MAP_SPLITTING_OFF;
+        CHECK_EQ(splits_nodes_to_gain(map, &traffic), groups > 1 ? 6u : 0u);
+        map_destroy(map);
+    }
+}
