@@ -188,27 +188,28 @@ TEST(an_old_id_means_no_new_connection)
     end();
 }
 
-TEST(only_a_node_that_nobody_reaches_is_excused)
+TEST(a_node_without_a_link_is_excused_unless_its_client_is_named)
 {
     begin(2, 70);
     struct caller *admin = connect_to(0);
     struct caller *far = connect_to(2);
     sim_env_pause(&bed->machines[2], 3 * SECOND_US);
-    EXPECT(admin, "node 3 has not confirmed", "CONFIG SET timeout 1000");
-    EXPECT(admin, OK, "CONFIG RESETSTAT");
+    EXPECT(admin, OK, "CONFIG SET timeout 1000");
+    CHECK_EQ(bed->machines[2].node->settings.client_timeout_s, 1000u);
     cut(0, 2);
-    testbed_run_for(bed, SETTLE_US);
+    EXPECT(admin, OK, "CONFIG RESETSTAT");
     EXPECT(admin, "node 3 has not confirmed", "CLIENT KILL ID %" PRIu64, far->id);
     EXPECT(admin, "-TRYAGAIN", "CLIENT TRACKING ON REDIRECT %" PRIu64, far->id);
-    EXPECT(admin, "-UNKNOWNRESULT", "CONFIG SET timeout 2000");
+    EXPECT(admin, OK, "CONFIG SET timeout 2000");
+    testbed_run_for(bed, SECOND_US);
     EXPECT(far, "2000", "CONFIG GET timeout");
     kill_node(2);
     (void)connect_to(1);
     EXPECT(admin, ":1", "CLIENT KILL TYPE normal");
     kill_node(1);
-    EXPECT(admin, "-UNKNOWNRESULT", "CLIENT PAUSE 1");
+    EXPECT(admin, OK, "CLIENT PAUSE 1");
     EXPECT(admin, "cmd=client|list", "CLIENT LIST");
-    EXPECT(admin, OK, "CLIENT SCOPE NODE");
+    EXPECT(admin, ":0", "CLIENT KILL TYPE normal");
     EXPECT(admin, OK, "CLIENT UNPAUSE");
     end();
 }

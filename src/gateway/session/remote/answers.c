@@ -111,13 +111,6 @@ static void list_ids(struct server *s, struct decoder *d, struct buf *out)
     }
 }
 
-static void list_links(const struct channel *channel, struct buf *out)
-{
-    for (uint32_t node = 1; node <= channel->last; node++) {
-        buf_append_u8(out, channel_is_up(channel, node));
-    }
-}
-
 /* Appends the text of the answer, and returns its value. */
 static uint64_t answer(struct server *s, uint32_t node, struct decoder *d, struct buf *out)
 {
@@ -139,9 +132,6 @@ static uint64_t answer(struct server *s, uint32_t node, struct decoder *d, struc
         return redirects_admit(s->remote, node, decode_u64(d));
     case QUESTION_TLS:
         return change_tls(s, d, out);
-    case QUESTION_LINKS:
-        list_links(&s->remote->channel, out);
-        return 0;
     }
     decoder_require(d, false);
     return 0;

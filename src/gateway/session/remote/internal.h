@@ -24,8 +24,7 @@ enum remote_question {
     QUESTION_LIST_IDS = 3,
     QUESTION_STATE = 4,
     QUESTION_REDIRECT = 5,
-    QUESTION_LINKS = 6,
-    QUESTION_TLS = 7,
+    QUESTION_TLS = 6,
 };
 
 /* The lines of so many ids fit into a page of CLIENT LIST. */
@@ -102,7 +101,6 @@ struct relay_part {
     uint64_t connection; /* of the link that has taken that question */
     uint64_t cursor;     /* a client id, an offset in the job's ids, or the rounds of TLS */
     struct buf text;
-    bool is_seen; /* Another node has a link to it. */
 };
 
 struct relay {
@@ -115,6 +113,7 @@ struct relay {
     uint64_t retry_until_us;
     uint64_t listed_bytes; /* of all jobs */
     bool is_muted;
+    bool cannot_ask; /* The catalog has refused the poll. */
     /* The rest is about the current job. */
     struct relay_job *job;
     struct relay_part *parts; /* by node number */

@@ -74,7 +74,7 @@ static void merge_list(struct relay *relay, struct bytes own)
         resp_write_error(&job->reply, CLIENT_LIST_TOO_LONG);
         return;
     }
-    if (relay->question_last == 0) {
+    if (relay->cannot_ask) {
         resp_write_error(&job->reply,
                          "TRYAGAIN this node cannot ask the others now; nothing was changed");
         return;

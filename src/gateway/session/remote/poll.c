@@ -2,14 +2,14 @@
  * This file asks the nodes for their parts of one job, in rounds. A round asks all nodes at once,
  * and a long list takes a round for each page.
  *
- * A node without a link may be dead, or may serve clients behind a broken wire. It is excused only
- * if this node reaches a majority, and none of the nodes that it reaches has a link to it either
- * (CONN-3). It can then commit nothing, and hears the state as soon as it connects again.
+ * A node without a link is left out, unless the command names one of its clients (CONN-3). These
+ * commands are needed most in an outage, and such a node hears the state when it connects again.
  */
 #include "base/mem.h"
 #include "gateway/session/remote/internal.h"
+#include "peer/peers.h"
 
-/* A node that has a link but has not answered in this time has failed. */
+/* A node that has a link but has not answered in this time has failed. See also answer_ms. */
 #define ANSWER_MS 2000u
 #define ANSWER_TRIPS 8u
 /* A wait looks this often whether links have ended or come. */
@@ -84,6 +84,14 @@ void poll_begin_job(struct relay *relay, struct relay_job *job)
 }
 
 /* ---- questions and answers ------------------------------------------------------------------- */
+
+/* Such a question may be repeated. */
+static bool carries_state(const struct relay_job *job)
+{
+    enum relay_kind kind = job->order.kind;
+    return kind == RELAY_PAUSE || kind == RELAY_UNPAUSE || kind == RELAY_SETTINGS ||
+           kind == RELAY_MONITOR;
+}
 
 static void append_question(struct relay *relay, uint32_t node, struct buf *out)
 {
@@ -195,16 +203,11 @@ void poll_answered(struct catalog_poll *poll, uint32_t node, struct bytes answer
     part->asked = 0;
     if (d.has_failed) {
         part->state = PART_FAILED;
-    } else if (part->state == PART_ASKED) {
-        take_part(relay, part, value, d.rest);
     } else {
-        for (uint32_t other = 1; other <= relay->node_last; other++) {
-            relay->parts[other].is_seen |= decode_u8(&d) != 0;
-        }
+        take_part(relay, part, value, d.rest);
     }
 }
 
-/* Asks for the node's part if that is due, and otherwise for its links. */
 static void ask(struct relay *relay, uint32_t node)
 {
     struct server *s = server_of(relay);
@@ -213,12 +216,8 @@ static void ask(struct relay *relay, uint32_t node)
     part->asked = ++relay->question_last;
     part->connection = s->remote->channel.links[node].connection;
     buf_append_u64(&question, part->asked);
-    if (part->state == PART_DUE) {
-        part->state = PART_ASKED;
-        append_question(relay, node, &question);
-    } else {
-        buf_append_u8(&question, QUESTION_LINKS);
-    }
+    part->state = PART_ASKED;
+    append_question(relay, node, &question);
     if (node == own_node(s)) {
         struct buf answer = buf_empty(BUF_UNBOUNDED);
         server_answer_poll(s, node, buf_bytes(&question), &answer);
@@ -241,9 +240,7 @@ static bool has_open_questions(struct relay *relay, bool is_late)
         struct relay_part *part = &relay->parts[node];
         if (part->asked != 0 && has_lost_link(relay, node)) {
             part->asked = 0;
-            if (part->state == PART_ASKED) {
-                part->state = PART_LOST;
-            }
+            part->state = carries_state(relay->job) ? PART_DUE : PART_LOST;
         } else if (part->asked != 0 && is_late) {
             part->asked = 0;
             part->state = PART_FAILED;
@@ -253,11 +250,21 @@ static bool has_open_questions(struct relay *relay, bool is_late)
     return has_open;
 }
 
+/* Where silence would be an error, the wait outlasts the link of a host that has lost power. */
+static uint64_t answer_ms(const struct relay *relay)
+{
+    const struct relay_order *order = &relay->job->order;
+    bool only_shows =
+        order->kind == RELAY_LIST || order->kind == RELAY_LIST_IDS || order->kind == RELAY_MONITOR;
+    return env_patience_ms(server_of(relay)->env, ANSWER_MS, ANSWER_TRIPS) +
+           (only_shows || order->client_id != 0 ? 0 : PEER_SILENCE_MS);
+}
+
 /* Even a round that has only asked this node ends the turn, so that others get theirs. */
 static bool await_answers(struct relay *relay)
 {
     struct env *env = server_of(relay)->env;
-    uint64_t until_us = env_now_us(env) + env_patience_ms(env, ANSWER_MS, ANSWER_TRIPS) * MS_US;
+    uint64_t until_us = env_now_us(env) + answer_ms(relay) * MS_US;
     uint64_t wait_ms = 1;
     do {
         if (!catalog_poll_wait(&relay->poll, wait_ms)) {
@@ -268,13 +275,13 @@ static bool await_answers(struct relay *relay)
     return relay->job->order.kind != RELAY_TLS || catalog_poll_wait(&relay->poll, LOOK_MS);
 }
 
-/* Asks the nodes within reach whose parts are in that state. Returns false if there is none. */
-static bool ask_all(struct relay *relay, enum part_state state)
+/* Asks the nodes within reach whose parts are due. Returns false if there is none. */
+static bool ask_all(struct relay *relay)
 {
     const struct server *s = server_of(relay);
     bool has_asked = false;
     for (uint32_t node = 1; node <= relay->node_last; node++) {
-        if (relay->parts[node].state == state &&
+        if (relay->parts[node].state == PART_DUE &&
             (node == own_node(s) || channel_is_up(&s->remote->channel, node))) {
             ask(relay, node);
             has_asked = true;
@@ -283,31 +290,24 @@ static bool ask_all(struct relay *relay, enum part_state state)
     return has_asked;
 }
 
-static bool has_part(const struct relay *relay, enum part_state state)
+static bool has_due_part(const struct relay *relay)
 {
     for (uint32_t node = 1; node <= relay->node_last; node++) {
-        if (relay->parts[node].state == state) {
+        if (relay->parts[node].state == PART_DUE) {
             return true;
         }
     }
     return false;
 }
 
-static bool misses_nodes(const struct relay *relay)
-{
-    return (has_part(relay, PART_DUE) || has_part(relay, PART_LOST)) &&
-           !has_part(relay, PART_FAILED);
-}
-
-static void excuse_unseen(struct relay *relay)
+static void excuse_unlinked(struct relay *relay)
 {
     const struct channel *channel = &server_of(relay)->remote->channel;
     for (uint32_t node = 1; node <= relay->node_last; node++) {
         struct relay_part *part = &relay->parts[node];
-        if (!part->is_seen && !channel_is_up(channel, node)) {
+        if (part->state != PART_FAILED && !channel_is_up(channel, node)) {
             part->state = PART_DONE;
         }
-        part->is_seen = false;
     }
 }
 
@@ -320,30 +320,25 @@ static bool is_young(const struct server *s)
 bool poll_run_job(struct relay *relay)
 {
     struct server *s = server_of(relay);
+    bool names_client = relay->job->order.client_id != 0;
     for (;;) {
-        while (!relay->is_too_long && ask_all(relay, PART_DUE)) {
+        while (!relay->is_too_long && ask_all(relay)) {
             if (!await_answers(relay)) {
                 return false;
             }
         }
-        if (relay->is_too_long || !misses_nodes(relay)) {
-            return true;
-        }
-        if (ask_all(relay, PART_DONE) && !await_answers(relay)) {
-            return false;
-        }
-        bool has_majority = pubsub_has_majority(s->facts.pubsub);
-        if (has_majority && misses_nodes(relay)) {
-            excuse_unseen(relay);
-        }
-        /* The links of a node that starts or dies do not all change at once. */
-        bool may_change =
-            (has_majority || is_young(s)) && env_now_us(s->env) < relay->retry_until_us;
-        if (!misses_nodes(relay) || !may_change) {
-            return true;
+        /* A node that starts takes clients a moment before it has its links. */
+        bool awaits_link = (names_client || is_young(s)) && has_due_part(relay) &&
+                           env_now_us(s->env) < relay->retry_until_us;
+        if (relay->is_too_long || !awaits_link) {
+            break;
         }
         if (!catalog_poll_wait(&relay->poll, LOOK_MS)) {
             return false;
         }
     }
+    if (!names_client) {
+        excuse_unlinked(relay);
+    }
+    return true;
 }

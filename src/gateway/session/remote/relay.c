@@ -8,7 +8,7 @@
 #include "command/admin/client_tracking.h"
 #include "gateway/session/remote/internal.h"
 
-/* All jobs of a request together wait this long for links that are about to come or to end. */
+/* All jobs of a request together wait this long for links that are about to come. */
 #define RETRY_MS 1500u
 #define RETRY_TRIPS 8u
 
@@ -80,6 +80,7 @@ static bool start(struct relay *relay)
     if (catalog_poll_start(s->options.catalog, &relay->poll)) {
         return true;
     }
+    relay->cannot_ask = true;
     list_each(link, &relay->jobs) {
         poll_begin_job(relay, job_of(link));
         merge_job(relay);
@@ -93,8 +94,7 @@ bool session_relay_start(struct session_request *r)
     struct session *session = r->session;
     struct relay *relay = session->relay;
     if (relay->poll.run != NULL) {
-        /* The relay is that of a later command, unless this is the CLIENT TRACKING that has waited.
-         */
+        /* The relay is a later command's, unless this is the CLIENT TRACKING that has waited. */
         if (r->command != NULL && r->command->handler == client_tracking_run) {
             session_relay_end(session);
         }
