@@ -254,6 +254,35 @@ TEST(a_node_that_has_missed_the_end_of_a_pause_does_not_bring_it_back)
     end();
 }
 
+TEST(the_later_change_wins_although_a_node_starts_with_a_slow_clock)
+{
+    for (unsigned is_cut_off = 0; is_cut_off < 2; is_cut_off++) {
+        begin(8, 70);
+        struct caller *admin = connect_to(0);
+        kill_node(2);
+        testbed_run_for(bed, SETTLE_US);
+        EXPECT(admin, OK, "CONFIG SET timeout 1000");
+        EXPECT(admin, OK, "CLIENT UNPAUSE");
+        if (is_cut_off) {
+            cut(0, 2);
+            cut(1, 2);
+        }
+        bed->machines[2].options.wall_offset_ms = -3600000;
+        sim_env_release(&bed->machines[2]);
+        struct caller *slow = connect_to(2);
+        EXPECT(slow, OK, "CONFIG SET timeout 2000 slowlog-max-len 11");
+        CHECK(is_cut_off || bed->machines[0].node->settings.client_timeout_s == 2000);
+        EXPECT(slow, OK, "CLIENT PAUSE 600000 WRITE");
+        EXPECT(admin, OK, "CONFIG SET slowlog-max-len 22");
+        sim_network_heal(&bed->network);
+        testbed_run_for(bed, SETTLE_US);
+        EXPECT(admin, "2000", "CONFIG GET timeout");
+        EXPECT(slow, "22", "CONFIG GET slowlog-max-len");
+        CHECK(is_quiet(say(admin, "SET paused 1")));
+        end();
+    }
+}
+
 TEST(a_link_that_is_too_slow_ends_the_monitor)
 {
     static char text[LIMIT_MONITOR_ARGUMENT_BYTES];

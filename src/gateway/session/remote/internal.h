@@ -16,6 +16,7 @@ enum remote_record {
     RECORD_TARGET_GONE = 4,
     RECORD_LINE = 5,
     RECORD_LINE_LOST = 6,
+    RECORD_CLOCK = 7,
 };
 
 enum remote_question {
@@ -62,6 +63,9 @@ struct remote {
     struct channel channel;     /* A link has a gap while its node lacks this node's state. */
     bool has_output;            /* Some link may have a gap, or records in its outbox. */
     uint64_t version_last;      /* the highest that this node has given or seen */
+    int64_t clock_offset_ms;    /* from monotonic time to the furthest clock heard of */
+    uint64_t undated_from;      /* the first version given without the cluster's time, or 0 */
+    uint64_t raised_by;         /* the sum of what has been added to such versions */
     struct settings configured; /* as they were at the start */
     struct shared_setting settings[SHARED_SETTINGS]; /* in the order of the fields */
     struct shared_pause pauses[LIMIT_NODES + 1];
@@ -79,7 +83,7 @@ struct relay_job {
     struct list link;
     struct relay_order order;
     struct buf arguments; /* the sized arguments of a command to run, or ids in 8 bytes each */
-    uint64_t version;     /* of a change of the state */
+    uint64_t version;     /* of a change of settings, less remote.raised_by */
     size_t reply_at;      /* where the handler's reply begins in that of the request */
     uint8_t resp;
     bool has_cluster_scope; /* Otherwise only this node's further pages are due. */
@@ -99,7 +103,7 @@ struct relay_part {
     enum part_state state;
     uint64_t asked;      /* the number of the question that it has yet to answer, or 0 */
     uint64_t connection; /* of the link that has taken that question */
-    uint64_t cursor;     /* a client id, an offset in the job's ids, or the rounds of TLS */
+    uint64_t cursor;     /* a client id, an offset in the ids, rounds of TLS, or raised_by */
     struct buf text;
 };
 
@@ -143,6 +147,9 @@ void remote_set_monitoring(struct remote *m, uint32_t node, bool is_on);
 uint64_t state_share_settings(struct remote *m, const struct bytes *args, size_t arg_count);
 void state_share_pause(struct remote *m, uint64_t pause_ms, bool is_all);
 void state_end_pauses(struct remote *m, bool is_shared);
+/* Returns the time from which versions are made. */
+uint64_t state_clock_ms(const struct remote *m);
+void state_take_clock(struct remote *m, struct decoder *d);
 void state_append(const struct remote *m, struct buf *out);
 void state_take(struct remote *m, uint32_t node, struct decoder *d);
 /* Appends why this node has refused a setting of that version, if it has. */

@@ -47,10 +47,12 @@ void remote_announce(struct remote *m)
 /* The state is urgent like the questions that carry it, so an older one never follows a newer. */
 static void greet(struct remote *m, uint32_t node)
 {
-    static const uint8_t head[] = {MESSAGE_CLIENTS, RECORD_STATE};
+    static const uint8_t head[] = {MESSAGE_CLIENTS, RECORD_CLOCK};
     bool has_gap = false;
     if (channel_level(&m->channel, node) >= LEVEL_HOSTS) {
         struct buf state = buf_empty(BUF_UNBOUNDED);
+        buf_append_u64(&state, state_clock_ms(m));
+        buf_append_u8(&state, RECORD_STATE);
         state_append(m, &state);
         has_gap = !channel_send_as(&m->channel,
                                    node,
@@ -150,6 +152,8 @@ static enum status on_received(struct channel *channel, uint32_t node, struct by
         enum remote_record type = (enum remote_record)decode_u8(&d);
         if (type == RECORD_STATE) {
             state_take(m, node, &d);
+        } else if (type == RECORD_CLOCK) {
+            state_take_clock(m, &d);
         } else if (type == RECORD_LINE) {
             take_line(m, &d);
         } else if (type == RECORD_LINE_LOST) {

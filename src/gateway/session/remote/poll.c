@@ -121,7 +121,8 @@ static void append_question(struct relay *relay, uint32_t node, struct buf *out)
     case RELAY_SETTINGS:
     case RELAY_MONITOR:
         buf_append_u8(out, QUESTION_STATE);
-        buf_append_u64(out, job->version);
+        part->cursor = server_of(relay)->remote->raised_by;
+        buf_append_u64(out, job->version + part->cursor);
         state_append(server_of(relay)->remote, out);
         return;
     case RELAY_TLS:
@@ -170,6 +171,8 @@ static void take_part(struct relay *relay,
         part->cursor = value;
     } else if (job->order.kind == RELAY_LIST_IDS) {
         take_page(relay, part, text, part->cursor < job->arguments.size);
+    } else if (carries_state(job) && part->cursor != server_of(relay)->remote->raised_by) {
+        part->state = PART_DUE; /* The node may have ignored the version that it was told. */
     } else if (job->order.kind == RELAY_TLS && value != 0) {
         part->state = part->cursor < TLS_LOOKS_MAX ? PART_DUE : PART_FAILED;
     } else if (job->order.kind == RELAY_REDIRECT && value != 0) {

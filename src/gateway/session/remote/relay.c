@@ -202,7 +202,11 @@ static bool share(struct session *session, const struct command_call *call, stru
         break;
     case RELAY_SETTINGS:
         job->version = state_share_settings(m, call->args, call->arg_count);
-        return job->version != 0;
+        if (job->version == 0) {
+            return false;
+        }
+        job->version -= m->raised_by;
+        break;
     case RELAY_MONITOR:
         session_monitor_cluster(session, true);
         break;

@@ -10,12 +10,13 @@
 #include "command/admin/settings_table.h"
 #include "gateway/session/remote/internal.h"
 
-/* A version is a time in milliseconds, raised above all that the node knows, and then its number.
- */
+/* A version is a time in ms, raised above all that the node knows, and then the node's number. */
 #define VERSION_NODE_BITS 9u
 #define VERSION_MAX (UINT64_C(1) << 62)
 #define AGE_MS_MAX (UINT64_C(1) << 48)
 #define TEXT_BYTES_MAX 128u
+/* Without this margin, two nodes would drive each other's clocks on by rounding. */
+#define ROUNDING_MS 5u
 
 _Static_assert(LIMIT_NODES < 1u << VERSION_NODE_BITS, "two nodes never make the same version");
 
@@ -30,12 +31,70 @@ static void note_change(struct remote *m, uint64_t version)
     remote_announce(m);
 }
 
+uint64_t state_clock_ms(const struct remote *m)
+{
+    int64_t heard_ms = (int64_t)(now_us(m) / MS_US) + m->clock_offset_ms;
+    int64_t own_ms = (int64_t)env_time_ms(m->server->env);
+    return (uint64_t)MAX(own_ms, heard_ms);
+}
+
+/* A node without a majority may only have guessed the time. */
+static bool knows_time(const struct server *s)
+{
+    return !s->env->time.is_unknown && pubsub_has_majority(s->facts.pubsub);
+}
+
 static uint64_t next_version(struct remote *m)
 {
-    uint64_t time_ms = env_time_ms(m->server->env);
+    uint64_t time_ms = state_clock_ms(m);
     uint64_t tick = MAX(time_ms, (m->version_last >> VERSION_NODE_BITS) + 1);
     note_change(m, tick << VERSION_NODE_BITS | own_node(m->server));
+    if (knows_time(m->server)) {
+        m->undated_from = 0;
+    } else if (m->undated_from == 0) {
+        m->undated_from = m->version_last;
+    }
     return m->version_last;
+}
+
+static void raise_if_undated(struct remote *m, uint64_t *version, uint64_t step)
+{
+    if (*version >= m->undated_from &&
+        *version % (1u << VERSION_NODE_BITS) == own_node(m->server)) {
+        *version += step;
+        note_change(m, *version);
+    }
+}
+
+/* Gives this node's changes the versions that they would have had by the better clock. */
+static void raise_undated(struct remote *m, uint64_t step)
+{
+    struct shared_pause *pause = &m->pauses[own_node(m->server)];
+    if (pause->version > m->unpause_version) {
+        raise_if_undated(m, &pause->version, step);
+    }
+    raise_if_undated(m, &m->unpause_version, step);
+    for (size_t i = 0; i < COUNT_OF(m->settings); i++) {
+        raise_if_undated(m, &m->settings[i].version, step);
+    }
+    m->undated_from += step;
+    m->raised_by += step;
+}
+
+void state_take_clock(struct remote *m, struct decoder *d)
+{
+    uint64_t own_ms = state_clock_ms(m);
+    uint64_t heard_ms = decode_u64(d);
+    decoder_require(d, heard_ms <= AGE_MS_MAX);
+    if (!d->has_failed && heard_ms > own_ms + ROUNDING_MS) {
+        m->clock_offset_ms = (int64_t)heard_ms - (int64_t)(now_us(m) / MS_US);
+        if (m->undated_from != 0) {
+            raise_undated(m, (heard_ms - own_ms) << VERSION_NODE_BITS);
+        }
+    }
+    if (knows_time(m->server)) {
+        m->undated_from = 0;
+    }
 }
 
 static uint64_t decode_version(struct decoder *d)
