@@ -25,13 +25,13 @@ static struct bytes host_of(const struct map_profile *profile)
  * A founder without --zone and --host takes the others to have none either. Their addresses then
  * tell their hosts, and most clusters need not wait for a map.
  */
-bool founding_is_doubtful(const struct map *map, const struct map_profile *own)
+bool founding_is_doubtful(const struct map *map, const struct map_profile *own, uint32_t copies)
 {
     ensure(map->epoch == 0);
     if (map->node_count <= PLANNER_COPIES) {
         return false;
     }
-    if (own->zone[0] != '\0' ||
+    if (copies > PLANNER_COPIES || own->zone[0] != '\0' ||
         (own->host[0] != '\0' && !bytes_equal_text(host_of(own), own->host))) {
         return true;
     }
@@ -44,6 +44,20 @@ bool founding_is_doubtful(const struct map *map, const struct map_profile *own)
     bool is_spread = are_votes_spread(guess);
     map_destroy(guess);
     return !is_spread;
+}
+
+static bool lacks_voters(const struct map *map)
+{
+    for (const struct map_group *g = map->groups; g < map->groups + map->group_count; g++) {
+        uint32_t wished = 0;
+        for (const struct map_replica *r = g->replicas; r < g->replicas + g->count; r++) {
+            wished += r->wish == MAP_VOTER && map_node(map, r->node)->health == MAP_UP ? 1 : 0;
+        }
+        if (map_count_voters(g) < MIN(wished, map_copies(map))) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static bool has_stranger(const struct map *map, enum map_health worst)
@@ -67,5 +81,5 @@ bool founding_awaits_profiles(const struct map *map)
  */
 bool founding_is_over(const struct map *map)
 {
-    return !has_stranger(map, MAP_OUT) && are_votes_spread(map);
+    return !has_stranger(map, MAP_OUT) && are_votes_spread(map) && !lacks_voters(map);
 }

@@ -404,7 +404,8 @@ static bool is_founding(const struct cluster *c)
             return false;
         }
     }
-    return cluster_level_possible(c) >= LEVEL_HOSTS && founding_is_doubtful(c->map, &c->profile);
+    return cluster_level_possible(c) >= LEVEL_HOSTS &&
+           founding_is_doubtful(c->map, &c->profile, c->options.copies);
 }
 
 void cluster_founding_update(struct cluster *c)

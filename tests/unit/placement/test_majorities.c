@@ -177,9 +177,9 @@ TEST(only_founders_that_may_crowd_a_group_hold_clients_back)
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct map *map = listed(cases[i].hosts, GROUPS);
         struct map_profile own = map_node(map, 1)->profile;
-        CHECK_EQ(founding_is_doubtful(map, &own), cases[i].is_doubtful);
+        CHECK_EQ(founding_is_doubtful(map, &own, 0), cases[i].is_doubtful);
         map_set_word(own.host, "named");
-        CHECK_EQ(founding_is_doubtful(map, &own), map->node_count > 3);
+        CHECK_EQ(founding_is_doubtful(map, &own, 0), map->node_count > 3);
         map_destroy(map);
     }
 }
@@ -208,5 +208,16 @@ TEST(a_founding_waits_for_a_leaving_voter_of_an_unknown_host)
     CHECK(!founding_is_over(map));
     settle(map);
     CHECK(founding_is_over(map));
+    map_destroy(map);
+}
+
+TEST(founders_that_ask_for_five_copies_have_them_before_the_first_write)
+{
+    struct map *map = listed("aaaaa", GROUPS);
+    map->copies = 5;
+    map->is_founding = founding_is_doubtful(map, &map_node(map, 1)->profile, 5);
+    CHECK(planner_run(map) && map->is_founding);
+    check_settled(map, "aaaaa");
+    CHECK(!map->is_founding);
     map_destroy(map);
 }
