@@ -1,6 +1,7 @@
 /* These checks ask whether the nodes reach each other, and whether each group can serve. */
 #include "config/address.h"
 #include "doctor/checks.h"
+#include "placement/majorities.h"
 #include "placement/redundancy.h"
 
 /* Elections and hand-overs end well within this time. */
@@ -20,7 +21,7 @@ static const char *address_of(const struct exam *e, uint32_t node)
 
 void check_not_formed(const struct exam *e, struct finding *f)
 {
-    if (e->is_formed) {
+    if (e->is_formed && !e->map->is_founding) {
         return;
     }
     buf_append_text(&f->what, "The cluster has not formed yet.");
@@ -293,6 +294,8 @@ void check_copies_missing(const struct exam *e, struct finding *f)
         buf_printf(&f->what,
                    " That needs five nodes that may vote, and the cluster has %" PRIu32 ".",
                    members);
+    } else if (majorities_places(e->map, 0) < MAP_COPIES_MAX) {
+        buf_append_text(&f->what, " One host or zone would have three of the five.");
     }
 }
 

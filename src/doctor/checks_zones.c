@@ -1,5 +1,6 @@
 /* These checks ask whether leaders and votes are where they should be. */
 #include "doctor/checks.h"
+#include "placement/majorities.h"
 
 void check_leader_misplaced(const struct exam *e, struct finding *f)
 {
@@ -14,6 +15,30 @@ void check_leader_misplaced(const struct exam *e, struct finding *f)
                         count == 1 ? "group" : "groups",
                         zone[0] != '\0' ? "not in the preferred zone " : "far from the other nodes",
                         zone);
+        }
+    }
+}
+
+/* A host without a zone is a zone of its own, but has its own finding. */
+void check_shared_zone(const struct exam *e, struct finding *f)
+{
+    uint32_t groups[LIMIT_NODES + 1] = {0};
+    bool is_guarded = (majorities_guards(e->map) & 1u << DOMAIN_ZONE) != 0;
+    for (uint32_t g = 0; is_guarded && g < e->map->group_count; g++) {
+        struct seats voters = majorities_voters(e->map, g);
+        for (const uint16_t *n = voters.nodes; n < voters.nodes + voters.count; n++) {
+            uint32_t together = majorities_count_beside(e->map, DOMAIN_ZONE, &voters, *n);
+            groups[*n] += together > 1 && 2 * together > voters.count ? 1 : 0;
+        }
+    }
+    for (uint32_t n = 1; n <= e->map->node_count; n++) {
+        const char *zone = map_node(e->map, n)->profile.zone;
+        if (groups[n] > 0 && zone[0] != '\0') {
+            finding_add(f,
+                        n,
+                        "is in %s with the majority of %" PRIu32 " of its groups",
+                        zone,
+                        groups[n]);
         }
     }
 }

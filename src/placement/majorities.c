@@ -6,10 +6,10 @@
 #define DOMAINS_MIN 3u
 #define ALL_GUARDS (1u << DOMAIN_ZONE | 1u << DOMAIN_HOST)
 
-static uint32_t count_beside(const struct map *map,
-                             enum domain_level level,
-                             const struct seats *seats,
-                             uint32_t node)
+uint32_t majorities_count_beside(const struct map *map,
+                                 enum domain_level level,
+                                 const struct seats *seats,
+                                 uint32_t node)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < seats->count; i++) {
@@ -47,7 +47,8 @@ static unsigned guards_without(const struct map *map, uint32_t without)
     for (enum domain_level level = DOMAIN_ZONE; level < DOMAIN_NODE; level++) {
         struct seats apart = {0};
         for (uint32_t n = 1; n <= map->node_count && apart.count < DOMAINS_MIN; n++) {
-            if (n != without && count_beside(map, level, &apart, n) == 0 && counts(map, n)) {
+            if (n != without && majorities_count_beside(map, level, &apart, n) == 0 &&
+                counts(map, n)) {
                 seats_add(&apart, n);
             }
         }
@@ -80,7 +81,9 @@ unsigned majorities_beyond(const struct map *map,
     unsigned beyond = 0;
     for (enum domain_level level = DOMAIN_ZONE; level < DOMAIN_NODE; level++) {
         for (uint32_t i = most; i < seats->count && (guards & ~beyond & 1u << level) != 0; i++) {
-            beyond |= count_beside(map, level, seats, seats->nodes[i]) > most ? 1u << level : 0;
+            beyond |= majorities_count_beside(map, level, seats, seats->nodes[i]) > most
+                          ? 1u << level
+                          : 0;
         }
     }
     return beyond;

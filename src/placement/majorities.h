@@ -17,6 +17,11 @@
 unsigned majorities_guards(const struct map *map);
 /* Returns the same if two replicas of the group share a guarded domain, and else 0. */
 unsigned majorities_guards_of(const struct map *map, uint32_t group);
+/* Counts the seats in the node's zone or on its host, with its own. */
+uint32_t majorities_count_beside(const struct map *map,
+                                 enum domain_level level,
+                                 const struct seats *seats,
+                                 uint32_t node);
 /* Returns those of the guards at which one domain has more than `most` of the seats. */
 unsigned majorities_beyond(const struct map *map,
                            unsigned guards,

@@ -6,6 +6,7 @@
 #include "base/units.h"
 #include "doctor/diagnosis.h"
 #include "harness.h"
+#include "placement/map_edit.h"
 
 #define NODES 3u
 #define NOW_MS ((uint64_t)1800000000000)
@@ -30,6 +31,8 @@ struct story {
     const char *mend; /* The first finding's must contain this. */
     const char *problem;
     const char *host;
+    const char *zones; /* a letter for each node, and for one more that is joining */
+    bool is_founding;
 };
 
 static bool is_about(const struct story *s, uint32_t node)
@@ -107,6 +110,14 @@ static const char *found(struct story s)
         }
         CHECK((is_about(&s, n) && s.is_silent) ||
               checkup_add(&checkup, buf_bytes(&reports[n])) != NULL);
+    }
+    map->is_founding = s.is_founding;
+    if (s.zones != NULL) {
+        CHECK_EQ(map_join(map, &(struct map_profile){.id = {1}, .weight = 1, .peer = "n:1"}),
+                 NODES + 1);
+        for (uint32_t n = 1; n <= map->node_count; n++) {
+            map_node(map, n)->profile.zone[0] = s.zones[n - 1];
+        }
     }
     diagnosis_init(&d, &checkup);
     size_t size = (size_t)snprintf(text, sizeof text, "%d", (int)d.verdict);
@@ -259,6 +270,18 @@ TEST(a_node_has_time_to_connect)
     s.value--;
     s.mend = "Bring back";
     CHECK_TEXT(found(s), "1 no-spare");
+}
+
+TEST(a_zone_with_a_majority_is_a_finding_once_there_are_three)
+{
+    CHECK(strstr(found((struct story){.zones = "aabc"}), "shared-zone") != NULL);
+    CHECK(strstr(found((struct story){.zones = "aabb"}), "shared-zone") == NULL);
+    CHECK(strstr(found((struct story){.zones = "abca"}), "shared-zone") == NULL);
+}
+
+TEST(a_cluster_has_not_formed_until_its_votes_are_spread)
+{
+    FINDS("2 not-formed", .is_founding = true);
 }
 
 TEST(only_a_real_host_with_several_voters_is_shared)
