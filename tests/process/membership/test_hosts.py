@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
 """With several nodes on each of three hosts, no host has a majority, and any host may fail."""
 
+import subprocess
+
 import helpers  # noqa: F401
-from lib import check_eq, long, run, wait_until
+from lib import BINARY, check_eq, long, run, wait_until
 from load import Load
 from members import SETTLE_SECONDS, Dataset, Member, Members, check_says
 
@@ -68,6 +70,27 @@ def test_two_hosts_grow_to_three_and_a_sibling_takes_over_under_load() -> None:
         node.kill()
     load.wait_writes(100, SETTLE_SECONDS)
     load.finish().verify(third, "with two of five nodes")
+
+
+@long("src/cluster/", "src/consensus/", "src/placement/")
+def test_both_nodes_of_a_host_are_rebuilt_with_five_copies() -> None:
+    cluster = listed("aabbc")
+    for node in cluster.nodes:
+        node.options += ["--copies", "5"]
+    cluster.start()
+    rebuilt, last = cluster.nodes[:2], cluster.nodes[-1]
+    data = Dataset(last, 200, 1000)
+    for node in rebuilt:
+        node.kill()
+        subprocess.run([BINARY, "rebuild", "--data", node.data], check=True, capture_output=True)
+    for node in rebuilt:
+        node.spawn()
+    cluster.wait_ready(rebuilt, SETTLE_SECONDS)
+    cluster.wait_placed(lambda row: (row["voters"], row["learners"]) == (5, 0), "all five vote")
+    for node in cluster.nodes[2:4]:
+        node.kill()
+    cluster.wait_ready(rebuilt, SETTLE_SECONDS)
+    data.verify(rebuilt[0])
 
 
 run(
