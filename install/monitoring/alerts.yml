@@ -47,6 +47,14 @@ groups:
           summary: "{{ $labels.instance }}{{ with $labels.sibling }} #{{ . }}{{ end }} gives no metrics."
           description: Start the node, or take it out with `dougong remove`.
 
+      - alert: DougongCopiesMissing
+        expr: max by (job) (dougong_cluster_failures_tolerated and dougong_cluster_copies == 5) < 2
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} is to keep five copies, but would not survive two failures."
+          description: Start or join nodes, as `dougong doctor` advises.
+
       - alert: DougongPeerUnreachable
         expr: count by (job, peer) (dougong_peer_connected == 0)
         for: 2m

@@ -53,6 +53,27 @@ tests:
         exp_samples:
           - {labels: '{job="dougong-bad",alertname="DougongMaxmemoryReached"}', value: 1}
 
+  - name: CopiesMissing
+    interval: 1m
+    input_series:
+      - series: dougong_cluster_copies{job="dougong-good"}
+        values: 5x60
+      - series: dougong_cluster_failures_tolerated{job="dougong-good"}
+        values: 2x60
+      - series: dougong_cluster_copies{job="dougong-three"}
+        values: 3x60
+      - series: dougong_cluster_failures_tolerated{job="dougong-three"}
+        values: 1x60
+      - series: dougong_cluster_copies{job="dougong-bad"}
+        values: 5x60
+      - series: dougong_cluster_failures_tolerated{job="dougong-bad"}
+        values: 1x60
+    promql_expr_test:
+      - expr: count by (job, alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{job="dougong-bad",alertname="DougongCopiesMissing"}', value: 1}
+
   - name: PeerUnreachable
     interval: 1m
     input_series:
