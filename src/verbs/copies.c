@@ -38,14 +38,26 @@ static uint32_t count_done(const struct map *map)
     return count;
 }
 
-/* Returns true if a move that involves only running nodes is under way. */
+/* A voter may have to stay for as long as one that should remain is down. */
+static bool can_move(const struct map *map, const struct map_group *g)
+{
+    bool gains = false;
+    bool loses = false;
+    bool lacks_voter = false;
+    for (const struct map_replica *r = g->replicas; r < g->replicas + g->count; r++) {
+        bool is_up = map_node(map, r->node)->health == MAP_UP;
+        gains = gains || (is_up && r->role < r->wish);
+        loses = loses || r->role > r->wish;
+        lacks_voter = lacks_voter || (!is_up && r->wish == MAP_VOTER);
+    }
+    return gains || (loses && !lacks_voter);
+}
+
 static bool is_moving(const struct map *map)
 {
-    for (const struct map_group *g = map->groups; g < map->groups + map->group_count; g++) {
-        for (const struct map_replica *r = g->replicas; r < g->replicas + g->count; r++) {
-            if (r->role != r->wish && map_node(map, r->node)->health == MAP_UP) {
-                return true;
-            }
+    for (uint32_t g = 0; g < map->group_count; g++) {
+        if (can_move(map, &map->groups[g])) {
+            return true;
         }
     }
     return moves_await_splits(map);

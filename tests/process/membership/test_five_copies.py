@@ -8,7 +8,7 @@ from typing import Sequence
 import helpers  # noqa: F401
 from lib import BINARY, check_eq, long, run, wait_until
 from load import Load, is_whole
-from members import SETTLE_SECONDS, Dataset, Member, Members, check_says
+from members import SETTLE_SECONDS, VERB_SECONDS, Dataset, Member, Members, check_says
 
 WATCHDOG_SECONDS = 600
 FIVE = ["--copies", "5"]
@@ -94,6 +94,21 @@ def test_the_option_counts_when_it_changes() -> None:
     cluster.wait_healthy()
     check_says(first.call("DOUGONG", "DOCTOR"), "Node 1 has --copies 5, but the cluster keeps 3")
     data.verify(first)
+
+
+@long("src/verbs/copies.c", "src/consensus/members.c")
+def test_going_back_just_after_two_failures_stops_no_group() -> None:
+    cluster = Members(5, 16, FIVE).start()
+    first = cluster.nodes[0]
+    data = Dataset(first, 100, 10)
+    survive(cluster, cluster.nodes[3:])
+    done = subprocess.run(first.verb_words("copies", 3), capture_output=True, timeout=VERB_SECONDS)
+    check_says(done, "the order stands" if done.returncode != 0 else "keeps 3 copies")
+    Dataset(first, 100, 10, "later")
+    for node in cluster.nodes[3:]:
+        node.start()
+    cluster.wait_placed(lambda row: row["group"] == 0 or len(row["voting"]) == 3, "three voters")
+    data.verify(cluster.nodes[4])
 
 
 @long("src/placement/", "src/consensus/")
