@@ -3,6 +3,7 @@
 
 #include "node/node_internal.h"
 #include "placement/planner.h"
+#include "placement/redundancy.h"
 #include "shard/evict/eviction.h"
 
 uint64_t node_data_bytes(const struct node *node)
@@ -44,19 +45,14 @@ static uint64_t limit_of_group(const struct node *node, uint32_t group, uint32_t
 {
     const struct map_group *g = &node->cluster.map->groups[group];
     uint64_t told[MAP_REPLICAS_MAX] = {0};
-    uint32_t wished = 0;
     uint32_t voters = 0;
     for (uint32_t i = 0; i < g->count; i++) {
-        wished += g->replicas[i].wish == MAP_VOTER ? 1 : 0;
         if (g->replicas[i].role == MAP_VOTER) {
             told[voters++] = node->census->disk_limits[g->replicas[i].node];
         }
     }
-    /* Of five copies, one for which the planner has no node will never have room. */
-    if (wished > PLANNER_COPIES) {
-        voters = MAX(voters, wished);
-    }
-    return disk_limit_of_group(told, MAX(voters, voters_min));
+    uint32_t seats = redundancy_count_seats(g);
+    return disk_limit_of_group(told, MAX(seats, voters_min));
 }
 
 /* Returns the lowest limit of all groups, or with `is_own` of those that the node holds; or 0. */

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "placement/majorities.h"
 #include "placement/moves.h"
 #include "placement/space.h"
 
@@ -23,11 +24,20 @@ uint32_t redundancy_count_short(const struct map *map)
     return count;
 }
 
+uint32_t redundancy_count_seats(const struct map_group *group)
+{
+    uint32_t voters = map_count_voters(group);
+    uint32_t wished = 0;
+    for (uint32_t i = 0; i < group->count; i++) {
+        wished += group->replicas[i].wish == MAP_VOTER ? 1 : 0;
+    }
+    return wished > MAP_COPIES_DEFAULT ? MAX(voters, wished) : voters;
+}
+
 /* ---- whether five copies fit ----------------------------------------------------------------- */
 
 struct forecast {
     uint32_t voters; /* of all groups together */
-    uint32_t short_groups;
     bool fills_disk;
 };
 
@@ -48,7 +58,7 @@ static struct forecast forecast_five(const struct map *map, bool heeds_space)
         }
     }
     moves_foresee(future);
-    struct forecast f = {.short_groups = redundancy_count_short(future)};
+    struct forecast f = {0};
     for (uint32_t g = 0; g < future->group_count; g++) {
         f.voters += map_count_voters(&future->groups[g]);
     }
@@ -87,7 +97,7 @@ static enum status check_nodes(const struct map *map, struct error *error)
                          "cluster has %" PRIu32 "; join more first",
                          members);
     }
-    if (forecast_five(map, false).short_groups > 0) {
+    if (majorities_places(map, 0) < MAP_COPIES_MAX) {
         return error_set(
             error,
             STATUS_INVALID,

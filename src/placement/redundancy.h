@@ -25,5 +25,7 @@ uint32_t redundancy_option(const struct map_node *node);
 uint32_t redundancy_count_members(const struct map *map);
 /* Counts the groups that have fewer voters than were chosen, by their leaders' reports. */
 uint32_t redundancy_count_short(const struct map *map);
+/* Counts the voters of a group, with a fourth and a fifth that are still being made. */
+uint32_t redundancy_count_seats(const struct map_group *group);
 
 #endif

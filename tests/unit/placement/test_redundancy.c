@@ -104,3 +104,28 @@ TEST(a_founder_without_a_profile_is_no_reason_to_refuse)
     CHECK_EQ(redundancy_order(map, 5, &error), STATUS_OK);
     map_destroy(map);
 }
+
+TEST(an_order_puts_no_majority_on_one_host)
+{
+    static const char *const hosts[] = {"a", "b", "c", "a", "a"};
+    struct map *map = founded(5, 4);
+    for (uint32_t n = 1; n <= 5; n++) {
+        map_set_word(map_node(map, n)->profile.host, hosts[n - 1]);
+    }
+    check_refused(map, "one host or zone");
+    (void)join_in(map, NULL, "b");
+    CHECK_EQ(redundancy_order(map, 5, &error), STATUS_OK);
+    map_destroy(map);
+}
+
+TEST(a_seat_counts_once_it_has_a_node)
+{
+    struct map *map = founded(3, 1);
+    map->copies = 5;
+    for (uint32_t nodes = 3; nodes <= 5; nodes++) {
+        (void)planner_run(map);
+        CHECK_EQ(redundancy_count_seats(&map->groups[1]), nodes);
+        (void)join(map);
+    }
+    map_destroy(map);
+}
