@@ -101,6 +101,7 @@ void testbed_add_machine(struct testbed *t)
         .has_zookeeper = o->has_zookeeper,
         .cluster = is_founder ? t->founders : NULL,
         .groups = is_founder ? o->groups : 0,
+        .copies = o->copies,
         .spread_after_ms = SPREAD_AFTER_MS,
         .host = o->hosts > 0 ? 1 + index % o->hosts : 0,
         .zone = o->zones != NULL ? o->zones[index] : NULL,

@@ -15,6 +15,7 @@ struct testbed_options {
     uint64_t seed;
     unsigned founders;
     uint32_t groups;
+    uint32_t copies;
     const char *const *zones;        /* of each machine; may be NULL */
     const struct sim_prices *prices; /* may be NULL */
     unsigned hosts; /* The machines are dealt out to so many hosts; 0 gives each its own. */

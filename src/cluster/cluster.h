@@ -31,6 +31,7 @@ struct cluster_options {
     const char *version;
     uint32_t groups;
     uint32_t copies;
+    uint32_t sibling_count;
     uint32_t election_timeout_ms;
     uint32_t spread_after_ms;
     uint32_t down_ms;

@@ -290,9 +290,12 @@ void check_copies_missing(const struct exam *e, struct finding *f)
         return;
     }
     say_of_groups(e, "fifth voter", count, "", f);
+    if (e->map->is_founding) {
+        buf_append_text(&f->what, " The cluster is new, and its clients wait for that.");
+    }
     if (members < MAP_COPIES_MAX) {
         buf_printf(&f->what,
-                   " That needs five nodes that may vote, and the cluster has %" PRIu32 ".",
+                   " Five copies need five nodes that may vote, and the cluster has %" PRIu32 ".",
                    members);
     } else if (majorities_places(e->map, 0) < MAP_COPIES_MAX) {
         buf_append_text(&f->what, " One host or zone would have three of the five.");

@@ -79,6 +79,7 @@ struct local {
     uint64_t majority_ms;     /* last time a majority was running */
     bool has_failed;          /* a node exited unexpectedly or uncleanly */
     bool is_ready;
+    bool is_new; /* The first node had no directory at the start. */
 };
 
 static uint32_t running_count(const struct local *l)
@@ -425,6 +426,14 @@ static bool is_level_rising(const struct local *l)
            show_field(reply, "disks_full", &disks_full) == STATUS_OK && disks_full.integer == 0;
 }
 
+/* Whoever has asked for five copies may stop two nodes as soon as the cluster is ready. */
+static bool awaits_copies(const struct local *l)
+{
+    struct bytes reply = buf_bytes(&l->asker.reply);
+    return l->is_new && l->options.copies != NULL && show_number(reply, "healthy") == 0 &&
+           show_number(reply, "disks_full") == 0;
+}
+
 /*
  * Returns OK if the node reports that the cluster is formed, each group has a leader, and the level
  * has settled.
@@ -452,6 +461,9 @@ static enum status probe(struct local *l, const char *address)
     }
     if (formed.integer == 1 && is_level_rising(l)) {
         return error_set(&a->error, STATUS_BUSY, "%s: the cluster's level rises", address);
+    }
+    if (awaits_copies(l)) {
+        return error_set(&a->error, STATUS_BUSY, "%s: the copies are being made", address);
     }
     return STATUS_OK;
 }
@@ -643,6 +655,7 @@ int local_run(struct command_line *line)
     } else if (make_dir(l->options.data)) {
         (void)setvbuf(stdout, NULL, _IOLBF, 0);
         children_init(&l->children);
+        l->is_new = access(l->nodes[0].data, F_OK) != 0;
         l->has_terminal = isatty(STDOUT_FILENO) == 1;
         exit_status = run_cluster(l);
     }

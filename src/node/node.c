@@ -208,6 +208,7 @@ static void init_cluster(struct node *node)
             o->config.split_after_ms > 0 ? o->config.split_after_ms : NODE_SPLIT_AFTER_MS_DEFAULT,
         .splitting = splitting_of(o),
         .copies = o->config.copies,
+        .sibling_count = o->config.sibling_count,
         .is_auto_join = o->config.is_auto_join,
         .awaits_init = o->config.awaits_init,
         .is_non_voting = o->config.is_non_voting,

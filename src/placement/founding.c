@@ -3,6 +3,7 @@
 #include "config/address.h"
 #include "placement/majorities.h"
 #include "placement/planner.h"
+#include "placement/redundancy.h"
 
 static bool are_votes_spread(const struct map *map)
 {
@@ -46,6 +47,13 @@ bool founding_is_doubtful(const struct map *map, const struct map_profile *own, 
     return !is_spread;
 }
 
+/* No wish shows a voter that waits for its node to join, or for a series of splits (FIVE-3). */
+static bool lacks_unplanned_voters(const struct map *map)
+{
+    return map_copies(map) == MAP_COPIES_MAX && redundancy_count_short(map) > 0 &&
+           (map->node_count < map->founding_nodes || map->series != MAP_CAUSE_NONE);
+}
+
 static bool lacks_voters(const struct map *map)
 {
     for (const struct map_group *g = map->groups; g < map->groups + map->group_count; g++) {
@@ -57,7 +65,7 @@ static bool lacks_voters(const struct map *map)
             return true;
         }
     }
-    return false;
+    return lacks_unplanned_voters(map);
 }
 
 static bool has_stranger(const struct map *map, enum map_health worst)

@@ -146,6 +146,7 @@ struct map {
     bool has_chosen_groups; /* The cluster was founded with --groups. */
     uint32_t recovered;     /* the epoch of the last recovery's map, or 0 */
     bool is_founding; /* Clients wait until the votes are spread, from LEVEL_HOSTS on (MOVE-18). */
+    uint32_t founding_nodes; /* So many are expected meanwhile for five copies (FIVE-3); or 0. */
     char leader_zone[MAP_WORD_BYTES]; /* preferred for leaders, from LEVEL_LINKS on; or empty */
     uint32_t copies; /* what an operator has chosen, from LEVEL_HOSTS on; or 0 (see map_copies) */
 };

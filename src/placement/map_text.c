@@ -167,7 +167,7 @@ void map_print(const struct map *map, struct buf *out)
         buf_printf(out, "copies %" PRIu32 "\n", map->copies);
     }
     if (map->is_founding) {
-        buf_append_text(out, "founding\n");
+        buf_printf(out, "founding %" PRIu32 "\n", map->founding_nodes);
     }
     for (uint32_t g = 0; g < map->group_count; g++) {
         print_group(map, g, out);
@@ -302,6 +302,7 @@ struct map *map_parse(struct bytes text)
         map->copies = words_take_number(&rest, MAP_COPIES_DEFAULT, MAP_COPIES_MAX);
     }
     map->is_founding = words_take_if(&rest, "founding");
+    map->founding_nodes = map->is_founding ? words_take_number(&rest, 0, LIMIT_NODES) : 0;
     for (uint32_t g = 0; g < map->group_count; g++) {
         take_group(&rest, map, &map->groups[g]);
     }

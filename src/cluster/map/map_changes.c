@@ -393,6 +393,14 @@ void cluster_keeper_init(struct cluster *c)
     call_init(&c->keeper.call, on_done);
 }
 
+/* A founder takes the other servers to run as many nodes as its own. Returns 0 for too few. */
+static uint32_t nodes_for_five_copies(const struct cluster *c)
+{
+    uint32_t nodes = c->map->node_count * MAX(c->options.sibling_count, 1u);
+    return c->options.copies == MAP_COPIES_MAX && nodes >= MAP_COPIES_MAX ? MIN(nodes, LIMIT_NODES)
+                                                                          : 0;
+}
+
 /* A cluster of a build from before the map is at epoch 0 too, but has served already. */
 static bool is_founding(const struct cluster *c)
 {
@@ -405,7 +413,8 @@ static bool is_founding(const struct cluster *c)
         }
     }
     return cluster_level_possible(c) >= LEVEL_HOSTS &&
-           founding_is_doubtful(c->map, &c->profile, c->options.copies);
+           (nodes_for_five_copies(c) > 0 ||
+            founding_is_doubtful(c->map, &c->profile, c->options.copies));
 }
 
 void cluster_founding_update(struct cluster *c)
@@ -421,6 +430,7 @@ static void submit(struct cluster *c)
     if (k->draft != NULL) {
         if (c->map->epoch == 0) {
             k->draft->is_founding = c->level >= LEVEL_HOSTS && is_founding(c);
+            k->draft->founding_nodes = nodes_for_five_copies(c);
         }
         (void)planner_run(k->draft);
         map_print(k->draft, &text);

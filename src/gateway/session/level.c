@@ -91,10 +91,15 @@ static bool lacks_changes(const struct server *s, const struct command *command,
     return listens && command->level <= s->level && !notify_ask(s->facts.notify);
 }
 
-/* A founding that has lost a founder for good ends with its removal. */
+/* A founding that lacks a node for good ends with its removal, or with fewer copies. */
+static bool ends_founding(const struct command *command)
+{
+    return command->preparation == PREPARE_REMOVE || command->preparation == PREPARE_COPIES;
+}
+
 static bool is_held(const struct server *s, const struct command *command)
 {
-    return (s->holds_clients || (s->is_founding && command->preparation != PREPARE_REMOVE)) &&
+    return (s->holds_clients || (s->is_founding && !ends_founding(command))) &&
            (command->policy != COMMAND_LOCAL || command == &command_set_limit ||
             (command->flags & (COMMAND_WRITE | COMMAND_SCRIPT)) != 0 ||
             ((command->flags & COMMAND_PREPARED) != 0 && catalog_has_effect(command)));

@@ -9,6 +9,7 @@ import helpers  # noqa: F401
 from lib import BINARY, check_eq, long, run, wait_until
 from load import Load, is_whole
 from members import SETTLE_SECONDS, VERB_SECONDS, Dataset, Member, Members, check_says
+from siblings import servers
 
 WATCHDOG_SECONDS = 600
 FIVE = ["--copies", "5"]
@@ -109,6 +110,28 @@ def test_going_back_just_after_two_failures_stops_no_group() -> None:
         node.start()
     cluster.wait_placed(lambda row: row["group"] == 0 or len(row["voting"]) == 3, "three voters")
     data.verify(cluster.nodes[4])
+
+
+@long("src/placement/founding.c", "src/main/siblings/")
+def test_three_servers_of_two_nodes_begin_with_five_voters() -> None:
+    first, second, _ = made = servers([2, 2, 2], [*FIVE, "--requirepass", "secret"])
+    for server in made:
+        server.spawn()
+
+    def writes(server: Member, key: str) -> bool:
+        try:
+            with server.client() as client:
+                if client.call("SET", key, 1) != "OK":
+                    return False
+                check_eq(client.call("WAIT", 2, 1) >= 2, True, "two followers have it")
+                return True
+        except (OSError, EOFError):
+            return False
+
+    wait_until(lambda: writes(first, "first"), SETTLE_SECONDS, "the first write")
+    first.kill_with_nodes()
+    wait_until(lambda: writes(second, "second"), SETTLE_SECONDS, "writes resume")
+    check_eq(second.call("GET", "first"), b"1", "the first write")
 
 
 @long("src/placement/", "src/consensus/")

@@ -129,3 +129,22 @@ TEST(a_seat_counts_once_it_has_a_node)
     }
     map_destroy(map);
 }
+
+TEST(a_founding_waits_for_five_voters_while_they_can_come)
+{
+    for (int is_non_voting = 0; is_non_voting <= 1; is_non_voting++) {
+        struct map *map = founded(4, 1);
+        map->is_founding = true;
+        map->founding_nodes = 5;
+        CHECK_EQ(start(&map, 1, 5, true), 5);
+        settle(map);
+        CHECK(map->is_founding);
+        uint32_t last = join(map);
+        map_node(map, last)->profile.is_non_voting = is_non_voting;
+        (void)planner_run(map);
+        CHECK_EQ(map->is_founding, !is_non_voting);
+        settle(map);
+        CHECK(!map->is_founding);
+        map_destroy(map);
+    }
+}
