@@ -239,6 +239,14 @@ static void audit_record(const struct roster *r, const struct sim_env *e, struct
     }
 }
 
+/* The rows that a snapshot has replaced since the start stay until the next write-back. */
+static bool has_new_snapshot(const struct sim_env *e)
+{
+    struct node_disk_stats stats = {0};
+    node_disk_stats(e->node, &stats);
+    return stats.snapshots_taken > 0;
+}
+
 static void audit_group(const struct roster *r,
                         const struct sim_env *e,
                         uint16_t group,
@@ -271,7 +279,7 @@ static void audit_group(const struct roster *r,
             continue; /* It may be on loan, which splitter_audit checks. */
         }
         if (map_replica(r->map, group, e->number) == NULL ||
-            (is_synced && !has_split &&
+            (is_synced && !has_split && !has_new_snapshot(e) &&
              memcmp(row.key.data, first.key.data, ROW_GENERATION_BYTES) != 0)) {
             world_fail(e->world, "%s keeps rows of a past replica of group %u", e->name, group);
         } else if (is_synced) {
