@@ -198,6 +198,11 @@ static void inject_wipe(struct faults *f, struct sim_env *e)
     if (f->wiped != NULL || !faults_can_spare_one(f) || !watch_is_led(f->watch)) {
         return;
     }
+    const struct map *map = f->watch->roster.map;
+    if (e->options.copies == MAP_COPIES_MAX &&
+        (map == NULL || map->epoch == 0 || map->is_founding)) {
+        return; /* A founding needs all founders, and this plan has no operator to remove one. */
+    }
     f->wiped = e;
     e->is_kept_down = true;
     e->options.start_crash_per_mille = 0;
