@@ -91,7 +91,7 @@ TEST(texts_that_no_node_writes)
         {" 254 ", " 255 "},
         {"draining", "closing"}, /* It has replicas. */
         {"draining", "resting"},
-        {"out 1", "out 16"},
+        {"out 1", "out 64"},
         {" 7 a:1", " 0 a:1"},
         {" 7 a:1", " 1001 a:1"},
         {" z h", "  h"},
