@@ -28,6 +28,12 @@ const struct slot_table *router_slots(const struct router *r)
     return NULL;
 }
 
+void router_pipeline_drop(struct router *r, struct router_pipeline *pipeline)
+{
+    (void)r;
+    (void)pipeline;
+}
+
 void router_pipeline_init(struct router_pipeline *stream)
 {
     (void)stream;

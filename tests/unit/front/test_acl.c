@@ -65,6 +65,28 @@ void catalog_cancel(struct catalog_request *r)
     preparing = r == preparing ? NULL : preparing;
 }
 
+bool catalog_poll_start(struct catalog *c, struct catalog_poll *poll)
+{
+    (void)c;
+    (void)poll;
+    return false;
+}
+
+bool catalog_poll_ask(struct catalog_poll *poll, uint32_t node, struct bytes question)
+{
+    (void)poll;
+    (void)node;
+    (void)question;
+    return false;
+}
+
+bool catalog_poll_wait(struct catalog_poll *poll, uint64_t ms)
+{
+    (void)poll;
+    (void)ms;
+    return false;
+}
+
 bool catalog_has_effect(const struct command *command)
 {
     return (command->flags & COMMAND_SCRIPT) == 0;

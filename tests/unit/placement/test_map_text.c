@@ -184,6 +184,21 @@ TEST(a_word_that_would_break_the_text_is_unknown)
     }
 }
 
+TEST(a_recovery_is_no_later_than_its_map)
+{
+    struct buf text = buf_empty(MAP_TEXT_BYTES_MAX);
+    struct map *map = map_parse(bytes_of_text(golden));
+    map->recovered = map->epoch;
+    map_print(map, &text);
+    CHECK(is_valid(buf_bytes(&text)));
+    buf_append(&text, "", 1);
+    CHECK(strstr((const char *)text.data, "\nrecovered 9\n") != NULL);
+    text.data[strlen("map ")] = '8';
+    CHECK(!is_valid(bytes_of(text.data, text.size - 1)));
+    map_destroy(map);
+    buf_deinit(&text);
+}
+
 TEST(a_profile_is_whole_and_alone)
 {
     struct map_profile profile;

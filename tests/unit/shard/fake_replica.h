@@ -68,6 +68,25 @@ uint64_t replica_propose(struct replica *r, struct bytes entry, struct shared *m
     return r->index_last;
 }
 
+bool replica_force(struct replica *r, uint64_t term, struct bytes entry)
+{
+    (void)term;
+    r->is_leader = true;
+    r->barrier = replica_propose(r, entry, NULL);
+    r->is_leader = false; /* The test lets it win. */
+    return true;
+}
+
+struct bytes replica_last_command(const struct replica *r)
+{
+    return buf_bytes(&r->entries[r->index_last]);
+}
+
+uint64_t replica_pending_count(const struct replica *r)
+{
+    return r->index_last - r->index_applied;
+}
+
 bool replica_read_begin(struct replica *r, uint64_t *out_index, uint64_t *out_round)
 {
     if (r->is_leader) {
