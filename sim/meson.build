@@ -148,6 +148,7 @@ sim_lib = static_library(
         'plans/orphans.c',
         'plans/plan.c',
         'plans/recovery.c',
+        'plans/recovery_clients.c',
         'plans/restarts.c',
         'plans/spans.c',
         'plans/splits.c',

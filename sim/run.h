@@ -126,6 +126,8 @@ enum run_content {
     RUN_RECOVERY_GUESSED,
     RUN_RECOVERY_USERS,
     RUN_RECOVERY_RETURN,
+    RUN_RECOVERY_TWICE,
+    RUN_RECOVERY_REFUSED,
     RUN_COMBINED, /* Carriers have committed plain commands. */
     RUN_COMBINED_VOTES,
     RUN_COMBINED_SCRIPTS,

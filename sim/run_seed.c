@@ -409,6 +409,8 @@ static void note_point(void *ctx, const struct coverage_point *point)
         {"recovery: an outcome is guessed", RUN_RECOVERY_GUESSED, 1},
         {"recovery: a series is stored anew", RUN_RECOVERY_USERS, 1},
         {"recovery: the lost nodes return before its end", RUN_RECOVERY_RETURN, 1},
+        {"recovery: a cluster is recovered twice", RUN_RECOVERY_TWICE, 1},
+        {"recovery: it is refused", RUN_RECOVERY_REFUSED, 1},
         {"split: planned by the cluster", RUN_SPLITS_UNASKED, 1},
         {"split: called off", RUN_CALLED_OFF, 1},
         {"split: a snapshot narrows a replica", RUN_SPLIT_MISSED, 1},

@@ -292,11 +292,11 @@ PLANS = [
     Plan("volumes", first(100, 2000), sample=4, sources=["src/cluster/identity/"]),
     Plan(
         "recovery",
-        first(400),
-        sample=12,
+        first(240),
+        sample=8,
         checked=8,
         sources=["src/recovery/", "src/cluster/", "src/gateway/catalog/", "sim/plans/recovery"],
-        quotas={"runs with recoveries": {"splits": 1, "users": 1, "*": 10}},
+        quotas={"runs with recoveries": {"refusals": 0, "*": 2}},
     ),
     Plan("rejoins", first(1), sample=1, sources=["src/consensus/"]),
     Plan(

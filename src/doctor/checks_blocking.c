@@ -37,7 +37,7 @@ void check_lock_delay(const struct exam *e, struct finding *f)
     uint64_t ms = longest(e, HEALTH_LOCK_DELAY_MS);
     if (ms > 0) {
         buf_printf(&f->what,
-                   "The lock delay of a restore lasts %" PRIu64 " s more.",
+                   "The lock delay of a restore or a recovery lasts %" PRIu64 " s more.",
                    seconds_of(ms));
     }
     if (ms <= ROUTINE_MS) {

@@ -201,7 +201,8 @@ void state_row_encode(struct buf *out, const struct state_row *row)
         loading_state_append(out, &row->load);
     }
     if (row->level >= LEVEL_HOSTS && row->load.order.number == 0) {
-        buf_append_u64(out, row->load.locks_from_ms); /* A recovery sets it without a load. */
+        buf_append_u64(out, row->load.locks_from_ms); /* A recovery needs no load. */
+        buf_append_u32(out, row->load.order.lock_delay_ms);
     }
     if (row->level >= LEVEL_EVICTION) {
         evict_settings_append(out, &row->maxmemory);
@@ -248,6 +249,7 @@ static void decode_fields_of_levels(struct decoder *d, struct state_row *row)
     }
     if (row->level >= LEVEL_HOSTS && row->load.order.number == 0) {
         row->load.locks_from_ms = decode_u64(d);
+        row->load.order.lock_delay_ms = decode_u32(d);
     }
     if (row->level >= LEVEL_EVICTION) {
         evict_settings_decode(d, &row->maxmemory);

@@ -5,6 +5,7 @@
  */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "lock/recovery.h"
 #include "lock/table_internal.h"
 #include "protocol/resp_writer.h"
 
@@ -55,6 +56,28 @@ void lock_session_end(struct lock_table *t, struct lock_session *s, bool is_lost
     omap_remove(&t->sessions, table_key(t, s->id));
     lease_remove(t, &s->lease);
     lock_session_free(s);
+}
+
+/* A session's holders trust its last keepalive, so each of their locks stays closed for so long. */
+void lock_table_recover(struct lock_table *t, uint64_t time_ms, uint64_t clock_us)
+{
+    struct omap_item item;
+    t->clock_us = clock_us;
+    for (const struct omap_node *at = NULL; omap_next(&t->locks, &at, &item);) {
+        const struct lock *l = omap_pointer_of(&item);
+        while (l->waiter_count > 0) {
+            claim_end(t, claim_of(l->waiters.next), true);
+        }
+    }
+    for (const struct omap_node *at = NULL; omap_next(&t->sessions, &at, &item); at = NULL) {
+        struct lock_session *s = omap_pointer_of(&item);
+        list_each(link, &s->claims) {
+            struct claim *c = claim_of_session(link);
+            c->delay_ms = MIN(c->delay_ms + s->lease.ttl_ms, LIMIT_LEASE_MS);
+        }
+        lock_session_end(t, s, true, time_ms);
+    }
+    table_check(t);
 }
 
 void lock_session_answer(struct lock_table *t, struct lock_session *s, struct buf *reply)

@@ -38,7 +38,8 @@ void node_limit_flush(struct node *node)
         const struct evict_settings *own = shard_limit(shard);
         if (own->version > node->maxmemory.version) {
             catalog_learn_limit(node->catalog, own);
-        } else if (own->version < node->maxmemory.version && g != NODE_GROUP_METADATA) {
+        } else if (own->version < node->maxmemory.version &&
+                   (g != NODE_GROUP_METADATA || node->cluster.may_have_lost)) {
             shard_offer_limit(shard, &node->maxmemory);
         }
     }

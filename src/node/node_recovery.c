@@ -116,6 +116,7 @@ void node_recover(void *owner,
     }
     report->node = (uint16_t)c->identity.number;
     report->group_count = (uint16_t)c->group_count;
+    report->is_full = node_is_out_of_space(node);
     report->map_epoch = c->map->epoch;
     report->recovered = c->identity.map != NULL ? c->identity.map->recovered : 0;
     recovery_report_append(out, report);

@@ -1,5 +1,7 @@
 #include "recovery/message.h"
 
+#include "consensus/replica.h"
+
 /* No real term, counter or version comes near this, so sums of them cannot overflow. */
 #define NUMBER_MAX (UINT64_C(1) << 60)
 
@@ -67,6 +69,21 @@ bool recovery_replica_take(struct bytes *rest, struct recovery_replica *out)
            (config.size == 0 || engine_config_decode(config, &out->config) == STATUS_OK);
 }
 
+static void append_versions(struct buf *out, const uint64_t versions[RECOVERY_SERIES_COUNT])
+{
+    for (unsigned i = 0; i < RECOVERY_SERIES_COUNT; i++) {
+        buf_append_u64(out, versions[i]);
+    }
+}
+
+static void decode_versions(struct decoder *d, uint64_t out_versions[RECOVERY_SERIES_COUNT])
+{
+    for (unsigned i = 0; i < RECOVERY_SERIES_COUNT; i++) {
+        out_versions[i] = decode_u64(d);
+        decoder_require(d, out_versions[i] < NUMBER_MAX);
+    }
+}
+
 void recovery_order_append(struct buf *out, const struct recovery_order *order)
 {
     for (uint32_t i = 0; i < LIMIT_NODES; i++) {
@@ -75,8 +92,8 @@ void recovery_order_append(struct buf *out, const struct recovery_order *order)
     buf_append_u8(out, order->fences);
     buf_append_u64(out, order->token_floor);
     buf_append_u32(out, order->lock_delay_ms);
+    append_versions(out, order->floors);
     buf_append_u16(out, order->restater);
-    buf_append_u64(out, order->version);
     buf_append_u8(out, (uint8_t)order->series);
     buf_append_bytes(out, order->forces);
 }
@@ -90,15 +107,15 @@ bool recovery_order_read(struct bytes bytes, struct recovery_order *out)
     out->fences = decode_bool(&d);
     out->token_floor = decode_u64(&d);
     out->lock_delay_ms = decode_u32(&d);
+    decode_versions(&d, out->floors);
     out->restater = decode_u16(&d);
-    out->version = decode_u64(&d);
     out->series = (enum recovery_series)decode_u8(&d);
     out->forces = d.rest;
     for (struct recovery_force force; !d.has_failed && d.rest.size > 0;) {
         decoder_require(&d, recovery_force_take(&d.rest, &force));
     }
-    return !d.has_failed && out->series < RECOVERY_SERIES_COUNT &&
-           (out->token_floor | out->version) < NUMBER_MAX && out->lock_delay_ms <= LIMIT_LEASE_MS;
+    return !d.has_failed && out->series < RECOVERY_SERIES_COUNT && out->token_floor < NUMBER_MAX &&
+           out->lock_delay_ms <= LIMIT_LEASE_MS;
 }
 
 void recovery_report_append(struct buf *out, const struct recovery_report *report)
@@ -111,9 +128,9 @@ void recovery_report_append(struct buf *out, const struct recovery_report *repor
     buf_append_u64(out, report->silent_ms);
     buf_append_u8(out, report->has_fence);
     buf_append_u8(out, report->is_fenced);
-    buf_append_u64(out, report->versions[RECOVERY_USERS]);
-    buf_append_u64(out, report->versions[RECOVERY_LIBRARIES]);
-    buf_append_u64(out, report->users_heard);
+    buf_append_u8(out, report->is_full);
+    append_versions(out, report->versions);
+    append_versions(out, report->floors);
     buf_append_bytes(out, report->replicas);
 }
 
@@ -128,12 +145,12 @@ bool recovery_report_read(struct bytes bytes, struct recovery_report *out)
     out->silent_ms = decode_u64(&d);
     out->has_fence = decode_bool(&d);
     out->is_fenced = decode_bool(&d);
-    out->versions[RECOVERY_USERS] = decode_u64(&d);
-    out->versions[RECOVERY_LIBRARIES] = decode_u64(&d);
-    out->users_heard = decode_u64(&d);
+    out->is_full = decode_bool(&d);
+    decode_versions(&d, out->versions);
+    decode_versions(&d, out->floors);
     out->replicas = d.rest;
     for (struct recovery_replica r; !d.has_failed && d.rest.size > 0;) {
-        decoder_require(&d, recovery_replica_take(&d.rest, &r));
+        decoder_require(&d, recovery_replica_take(&d.rest, &r) && replica_node(r.id) == out->node);
     }
     return !d.has_failed && out->node >= 1 && out->node <= LIMIT_NODES;
 }

@@ -30,10 +30,11 @@ struct recovery_order {
     bool fences;               /* The receiver shuts the lost nodes out for good. */
     uint64_t token_floor;
     uint32_t lock_delay_ms;
-    /* Unless it is 0, this node stores its copy of the series anew, up to that version. */
+    /* No node changes a series until the metadata group has this version of it. */
+    uint64_t floors[RECOVERY_SERIES_COUNT];
+    /* Unless it is 0, this node stores its copy of the series anew, up to the floor. */
     uint16_t restater;
     enum recovery_series series;
-    uint64_t version;
     struct bytes forces; /* read with recovery_force_take */
 };
 
@@ -61,9 +62,10 @@ struct recovery_report {
     uint64_t silent_ms; /* since then, or since its start */
     bool has_fence;     /* It shuts some member out. */
     bool is_fenced;     /* It shuts all lost nodes out, even after a restart. */
+    bool is_full;       /* Its disk has no room. */
     uint64_t versions[RECOVERY_SERIES_COUNT]; /* of its copies */
-    uint64_t users_heard;  /* It serves nobody until it has this version of the users. */
-    struct bytes replicas; /* read with recovery_replica_take */
+    uint64_t floors[RECOVERY_SERIES_COUNT];   /* the versions for which it waits */
+    struct bytes replicas;                    /* read with recovery_replica_take */
 };
 
 void recovery_force_append(struct buf *out, const struct recovery_force *force);

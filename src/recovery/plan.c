@@ -132,16 +132,26 @@ const struct recovery_replica *survey_source(const struct survey *s,
     return source;
 }
 
-bool survey_force(const struct survey *s, uint32_t group, struct recovery_force *out)
+bool survey_force(const struct survey *s,
+                  const struct map *map,
+                  uint32_t group,
+                  struct recovery_force *out)
 {
     const struct survey_group *g = &s->groups[group];
     const struct recovery_replica *best = best_of(g);
+    /* The survivors may have missed an earlier recovery, which has skipped terms too. */
+    uint64_t skipped =
+        (uint64_t)RECOVERY_TERMS_SKIPPED * (1 + map->recovered / MAP_RECOVERY_EPOCHS);
+    if (!has_state(best)) {
+        /* Empty replicas begin one by one, so two surveys could differ about the best. */
+        best = replica_on(g, map->groups[group].replicas[0].node);
+    }
     if (best == NULL) {
         return false;
     }
     *out = (struct recovery_force){best->group, best->id, best->last_term, best->last_index, 0};
     for (uint32_t i = 0; i < g->count; i++) {
-        out->term = MAX(out->term, g->replicas[i].term + RECOVERY_TERMS_SKIPPED);
+        out->term = MAX(out->term, g->replicas[i].term + skipped);
     }
     return true;
 }
@@ -204,6 +214,7 @@ void survey_edit_map(const struct survey *s,
 {
     draft->recovered = draft->epoch;
     draft->series = MAP_CAUSE_NONE;
+    draft->is_founding = false;
     end_lost_split(s, draft);
     for (uint32_t g = 0; g < draft->group_count; g++) {
         struct map_group *row = &draft->groups[g];

@@ -37,8 +37,11 @@ bool survey_is_stable(const struct survey *a, const struct survey *b, uint32_t g
 const struct recovery_replica *survey_source(const struct survey *s,
                                              const struct map *map,
                                              uint32_t group);
-/* Returns false if no survivor has a replica of the group yet. */
-MUST_CHECK bool survey_force(const struct survey *s, uint32_t group, struct recovery_force *out);
+/* Returns false if the replica that is to be forced has not begun yet. */
+MUST_CHECK bool survey_force(const struct survey *s,
+                             const struct map *map,
+                             uint32_t group,
+                             struct recovery_force *out);
 uint64_t survey_highest_counter(const struct survey *s);
 /* Takes the lost nodes out of a draft. A group without a survivor gets a replica on `self`. */
 void survey_edit_map(const struct survey *s,

@@ -1,5 +1,4 @@
-/* `dougong recover NODE...` says what may be lost, and then repeats DOUGONG RECOVER until it ends.
- */
+/* `dougong recover NODE...` says what may be lost, and repeats DOUGONG RECOVER to its end. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <time.h>
@@ -12,9 +11,9 @@
 #include "verbs/verbs.h"
 
 #define LOOK_US (200u * 1000u)
-/* The tool gives up if a node is missing for so long, or if any other step takes the second time.
- */
+/* The tool gives up if a node is missing for so long. */
 #define BLOCKED_MS 5000u
+/* Any other step has this long. */
 #define PATIENCE_MS 90000u
 #define NUMBER_BYTES sizeof "18446744073709551615"
 
@@ -63,7 +62,7 @@ static enum status exchange(struct recovery *r, const char *mode)
     struct bytes reply = {0};
     enum status s = remote_open(&options, &c);
     if (s == STATUS_OK) {
-        remote_queue_words(c, r->password[0] != '\0' ? proved : plain);
+        remote_queue_words(c, r->password[0] != '\0' || a->user != NULL ? proved : plain);
         s = remote_receive(c, &reply);
         buf_clear(&a->reply, 0);
         buf_append_bytes(&a->reply, reply);
@@ -99,6 +98,9 @@ static enum status ask(struct recovery *r, const char *mode)
     }
     r->state = take_field(&a->rest).text;
     ask_printable(take_field(&a->rest).text, r->reason);
+    buf_clear(&r->nodes, SIZE_MAX);
+    buf_append_bytes(&r->nodes, take_field(&a->rest).text);
+    buf_append(&r->nodes, "", 1);
     r->group_count = take_field(&a->rest).count;
     return r->state.size > 0 ? STATUS_OK : ask_refuse_reply(a, ask_current(a));
 }
@@ -179,10 +181,10 @@ static enum status carry_out(struct recovery *r)
     if (s != STATUS_OK) {
         return error_wrap(&r->asker.error, s, "the recovery has not ended, so repeat this command");
     }
+    (void)puts(r->reason);
     if (delays_locks) {
         unsigned seconds = (r->options.lock_delay_ms + 999) / 1000;
-        (void)printf("all keys are served; waiting %u s until lost leases have ended and locks are "
-                     "granted again\n",
+        (void)printf("waiting %u s until lost leases have ended and locks are granted again\n",
                      seconds);
         (void)fflush(stdout);
         (void)sleep(seconds);

@@ -33,6 +33,9 @@ static const char *objection(struct cluster *c, const struct peer_hello *hello)
     }
     bool is_member =
         map_has_node(map, hello->number) && map_find_id(map, hello->node_id) == hello->number;
+    if (!is_member && memchr(c->is_lost, true, sizeof c->is_lost) != NULL) {
+        return "a recovery is under way"; /* The lost nodes may have admitted it (RECOVER-1). */
+    }
     return is_member || hello->map_epoch > map->epoch ? NULL : refuse_removed(c, hello);
 }
 

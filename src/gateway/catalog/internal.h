@@ -12,6 +12,7 @@
 #include "gateway/catalog/texts.h"
 #include "peer/channel.h"
 #include "protocol/resp_writer.h"
+#include "recovery/message.h"
 
 /* These are the node's options for maxmemory, on their way to the cluster (EVICT-5). */
 struct limit_options {
@@ -35,6 +36,7 @@ struct refresher {
 struct restater {
     const struct series *series; /* NULL if no routine does that */
     int64_t version;
+    uint64_t floors[RECOVERY_SERIES_COUNT]; /* the highest that any order has had */
 };
 
 struct catalog {
@@ -86,7 +88,7 @@ enum catalog_question {
     /* These two are those of a download (LEVEL_LINKS). The second gets no answer. */
     CATALOG_SECTION = 14,
     CATALOG_SECTION_TAKEN = 15,
-    CATALOG_POLL = 16, /* Only the sessions know what it asks (LEVEL_HOSTS). */
+    CATALOG_POLL = 16,    /* Only the sessions know what it asks (LEVEL_HOSTS). */
     CATALOG_RECOVER = 17, /* a struct recovery_order, which is answered with a report */
 };
 
@@ -127,7 +129,7 @@ struct catalog_routine {
     uint32_t reservations;   /* its names in catalog.fetching */
     bool is_running;         /* Nothing may wake a routine from its own fiber. */
     bool has_yes;
-    bool is_ahead; /* The series that it has read last lacks a version that this node has. */
+    bool is_ahead; /* The series that it has read last lacks a version that some node has. */
     bool gathers;  /* `out` gets the answer of each node, as a bulk string. */
 };
 
@@ -183,6 +185,7 @@ struct series {
     bool (*take)(struct catalog_routine *routine, struct bytes stored, int64_t version);
     /* Writes this node's copy, so that it can be stored as this version. False is an error. */
     bool (*restate)(struct catalog_routine *routine, int64_t version, struct buf *out);
+    enum recovery_series number;
 };
 /* Runs a command on the field of a version. */
 MUST_CHECK bool routine_ask_version(struct catalog_routine *routine,
@@ -360,6 +363,10 @@ MUST_CHECK bool routine_ask_past_splits(struct catalog_routine *routine,
 
 /* loading.c */
 void catalog_load(struct catalog_routine *routine);
+/* Brings all groups to the latest load that any of them knows, and to its outcome (RECOVER-10). */
+MUST_CHECK bool routine_align_loads(struct catalog_routine *routine,
+                                    uint32_t delay_ms,
+                                    bool *out_is_closed);
 /* This needs LEVEL_RESTORED_SETTINGS. */
 MUST_CHECK bool routine_read_facts(struct catalog_routine *routine,
                                    uint32_t group,

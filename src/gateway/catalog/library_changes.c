@@ -54,7 +54,11 @@ static bool restate(struct catalog_routine *routine, int64_t version, struct buf
     return is_revoked;
 }
 
-const struct series catalog_libraries = {CATALOG_KEY_LIBRARIES, known, decode, restate};
+const struct series catalog_libraries = {CATALOG_KEY_LIBRARIES,
+                                         known,
+                                         decode,
+                                         restate,
+                                         RECOVERY_LIBRARIES};
 
 bool routine_read_libraries(struct catalog_routine *routine)
 {

@@ -10,6 +10,7 @@
 #include "acl/restored.h"
 #include "base/level.h"
 #include "gateway/catalog/internal.h"
+#include "placement/map.h"
 #include "protocol/error_texts.h"
 
 /* In this hash of the metadata group, the users of a backup wait for the end of its load. */
@@ -351,6 +352,90 @@ static void stop_awaiting(struct catalog_routine *routine)
     }
 }
 
+/* ---- after a recovery ------------------------------------------------------------------------ */
+
+/* Keeps the latest load, with the phase to which it leads. ENDED beats ABORTED, and both LOADING.
+ */
+static void note_order(struct loading_order *latest, struct loading_order order)
+{
+    if (order.phase == LOAD_CLOSING || order.phase == LOAD_LOADING) {
+        order.phase = LOAD_LOADING;
+    } else if (order.phase == LOAD_ENDING || order.phase == LOAD_ENDED) {
+        order.phase = LOAD_ENDED;
+        order.is_awaited = false;
+    } else {
+        order.phase = LOAD_ABORTED;
+    }
+    if (order.number != latest->number ? order.number > latest->number
+                                       : order.phase < latest->phase) {
+        *latest = order;
+    }
+}
+
+static bool add_state(struct catalog_routine *routine,
+                      uint32_t group,
+                      const struct resp_value *value,
+                      void *context)
+{
+    struct loading_report report;
+    (void)group;
+    if (!decode_report(routine, value->text, &report)) {
+        return false;
+    }
+    note_order(context, report.state.order);
+    return true;
+}
+
+/* Brings a group that is still at an earlier load to the one in the context. */
+static bool skip_loads(struct catalog_routine *routine,
+                       uint32_t group,
+                       const struct resp_value *value,
+                       void *context)
+{
+    struct loading_order latest = *(const struct loading_order *)context;
+    struct loading_report report;
+    if (!decode_report(routine, value->text, &report)) {
+        return false;
+    }
+    report.state.order.phase = LOAD_ABORTED;
+    latest.phase = latest.phase == LOAD_LOADING ? LOAD_LOADING : LOAD_ABORTED;
+    return report.state.order.number >= latest.number ||
+           (send_order(routine, group, COMMAND_ID_LOADSTEP, &report.state.order) &&
+            send_order(routine, group, COMMAND_ID_LOADSTEP, &latest));
+}
+
+/* The metadata group is read last, so only a loss can show it behind another group. */
+bool routine_align_loads(struct catalog_routine *routine, uint32_t delay_ms, bool *out_is_closed)
+{
+    struct loading_order *latest = &(struct loading_order){0};
+    struct loading_state state;
+    if (!send_to_each(routine, COMMAND_ID_LOADLOOK, NULL, add_state, latest) ||
+        !read_state(routine, &state)) {
+        return false;
+    }
+    note_order(latest, state.order);
+    if (latest->phase == LOAD_LOADING && state.order.number < latest->number) {
+        latest->phase = LOAD_ABORTED;
+    }
+    latest->lock_delay_ms = delay_ms; /* The end of a load replaces a group's delay. */
+    bool is_over = latest->number > 0 && latest->phase != LOAD_LOADING;
+    bool is_good = send_to_each(routine, COMMAND_ID_LOADLOOK, NULL, skip_loads, latest) &&
+                   settle(routine, &state);
+    if (is_good && is_over && loading_is_closed(&state) && state.order.number <= latest->number) {
+        bool ends = state.order.number == latest->number && latest->phase == LOAD_ENDED;
+        state.order.lock_delay_ms = delay_ms;
+        is_good =
+            decide(routine, &state, ends ? LOAD_ENDING : LOAD_ABORTING) && settle(routine, &state);
+    }
+    is_good = is_good && (!is_over || tell_groups(routine, *latest, latest->phase));
+    if (is_good && state.order.number < latest->number) {
+        state.order = *latest;
+        is_good = decide(routine, &state, LOAD_ABORTED);
+    }
+    *out_is_closed = loading_shuts_out(&state);
+    return is_good;
+}
+
 /* ---- the commands ---------------------------------------------------------------------------- */
 
 static bool is_named(const struct catalog_routine *routine, const struct loading_state *state)
@@ -527,6 +612,24 @@ static bool take_longest(struct catalog_routine *routine,
     return true;
 }
 
+/* A recovery leaves a delay without a load, but only the order of a load can carry a time. */
+static bool find_recovery_delay(struct catalog_routine *routine,
+                                struct loading_order *inout_order,
+                                bool *out_is_found)
+{
+    struct map *const *map = routine->catalog->options.map;
+    int64_t left_ms = 0;
+    if (inout_order->number == 0) {
+        *inout_order =
+            (struct loading_order){.number = 1, .phase = LOAD_ENDED, .id_size = 1, .id = "-"};
+    }
+    inout_order->lock_delay_ms = UINT32_MAX;
+    bool is_good = map == NULL || (*map)->recovered == 0 ||
+                   send_to_each(routine, COMMAND_ID_LOADDELAY, inout_order, take_longest, &left_ms);
+    *out_is_found = left_ms > 0;
+    return is_good;
+}
+
 /* DELAY ms answers with the longest lock delay that a group has afterwards. */
 static void shorten_delay(struct catalog_routine *routine)
 {
@@ -543,9 +646,13 @@ static void shorten_delay(struct catalog_routine *routine)
     if (!read_number(routine, 3, UINT32_MAX, &delay_ms) || !read_settled(routine, &state)) {
         return;
     }
+    bool has_delay =
+        state.order.number > 0 && (state.order.phase != LOAD_ABORTED || state.locks_from_ms != 0);
+    if (!has_delay && !find_recovery_delay(routine, &state.order, &has_delay)) {
+        return;
+    }
     /* A script whose FILE is an empty variable must not take this for a restore. */
-    if (loading_is_closed(&state) || state.order.number == 0 ||
-        (state.order.phase == LOAD_ABORTED && state.locks_from_ms == 0)) {
+    if (loading_is_closed(&state) || !has_delay) {
         resp_write_error(&routine->out, "ERR no restore has ended, so there is no lock delay");
         return;
     }

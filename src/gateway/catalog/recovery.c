@@ -8,8 +8,8 @@
 #include "config/address.h"
 #include "consensus/replica.h"
 #include "gateway/catalog/internal.h"
-#include "protocol/error_texts.h"
 #include "placement/map_edit.h"
+#include "protocol/error_texts.h"
 #include "recovery/plan.h"
 
 /* Commands that the lost nodes have seen should time out first, unless that takes longer. */
@@ -53,12 +53,16 @@ struct bytes catalog_answer_recovery(struct catalog *c, struct bytes about)
     if (o->recover == NULL || c->is_stopped || !recovery_order_read(about, &order)) {
         return buf_bytes(&c->report);
     }
-    struct recovery_report report = {.users_heard = (uint64_t)o->acl->version_heard};
+    struct recovery_report report = {0};
     for (unsigned i = 0; i < RECOVERY_SERIES_COUNT; i++) {
         report.versions[i] = (uint64_t)all_series[i]->known(c);
+        report.floors[i] = c->restater.floors[i] = MAX(c->restater.floors[i], order.floors[i]);
     }
+    report.floors[RECOVERY_USERS] =
+        MAX(report.floors[RECOVERY_USERS], (uint64_t)o->acl->version_heard);
     if (order.restater == o->node && c->restater.series == NULL) {
-        c->restater = (struct restater){all_series[order.series], (int64_t)order.version};
+        c->restater.series = all_series[order.series];
+        c->restater.version = (int64_t)order.floors[order.series];
         env_timer_start(o->env, &routine_create(c, run_restater)->timer, 0);
     }
     o->recover(o->owner, &order, &report, &c->report);
@@ -245,10 +249,33 @@ static bool check_need(struct recovery *r)
     return r->accepts_loss || pause_as(r, "checked", "nothing was changed");
 }
 
+/* A forced replica writes at once, and then has to take all writes of its group alone. */
+static bool check_space(struct recovery *r)
+{
+    for (uint32_t g = 0; g < groups_end(r); g++) {
+        const struct recovery_replica *source = survey_source(&r->survey, r->map, g);
+        uint32_t node =
+            source != NULL ? replica_node(source->id) : r->routine->catalog->options.node;
+        if (is_stuck(r, g) && r->survey.reports[node - 1].is_full) {
+            return pause_as(r,
+                            "blocked",
+                            "the disk of node %" PRIu32 " is full; make room on it",
+                            node);
+        }
+    }
+    return true;
+}
+
 /* Both surveys must follow the fence, or a lost node could have changed a log after them. */
 static bool fence(struct recovery *r)
 {
     r->order.fences = true;
+    for (const struct recovery_report *at = r->survey.reports; at < r->survey.reports + LIMIT_NODES;
+         at++) {
+        for (unsigned i = 0; i < RECOVERY_SERIES_COUNT; i++) {
+            r->order.floors[i] = MAX(r->order.floors[i], MAX(at->versions[i], at->floors[i]));
+        }
+    }
     for (uint32_t n = 1; n <= r->map->node_count; n++) {
         if (is_survivor(r, n) && !r->earlier.reports[n - 1].is_fenced) {
             return send_order(r, &r->earlier) &&
@@ -264,7 +291,7 @@ static bool force_groups(struct recovery *r, uint32_t end)
     uint32_t unled = end;
     for (uint32_t g = end; g-- > 0;) {
         struct recovery_force force;
-        if (is_stuck(r, g) && survey_force(&r->survey, g, &force)) {
+        if (is_stuck(r, g) && survey_force(&r->survey, r->map, g, &force)) {
             recovery_force_append(&forces, &force);
         }
         unled = survey_state(&r->survey, r->map, g) != SURVEY_LED ? g : unled;
@@ -330,11 +357,9 @@ static bool force_others(struct recovery *r)
 static bool restate(struct recovery *r, enum recovery_series series)
 {
     const struct recovery_report *best = NULL;
-    uint64_t highest = 0;
+    uint64_t *floor = &r->order.floors[series];
     for (const struct recovery_report *at = r->survey.reports; at < r->survey.reports + LIMIT_NODES;
          at++) {
-        highest =
-            MAX(highest, MAX(at->versions[series], series == RECOVERY_USERS ? at->users_heard : 0));
         best = best == NULL || best->node == 0 || at->versions[series] > best->versions[series]
                    ? at
                    : best;
@@ -346,12 +371,12 @@ static bool restate(struct recovery *r, enum recovery_series series)
                              (struct bytes){0})) {
         return false;
     }
-    if ((uint64_t)r->routine->call.value.integer >= highest) {
+    if ((uint64_t)r->routine->call.value.integer >= *floor) {
         return true;
     }
     r->order.restater = best->node;
     r->order.series = series;
-    r->order.version = highest + 1;
+    *floor = MAX(*floor, best->versions[series] + 1);
     return send_order(r, &r->earlier) &&
            pause_as(r, "working", "the %s are being stored anew", all_series[series]->key);
 }
@@ -363,9 +388,18 @@ static bool restate_all(struct recovery *r)
 
 static bool finish(struct recovery *r)
 {
-    return has_lost_members(r, MAP_GONE)
-               ? pause_as(r, "working", "the transactions of the lost nodes are being settled")
-               : pause_as(r, "done", "all groups serve");
+    bool is_closed = false;
+    if (!routine_align_loads(r->routine, r->order.lock_delay_ms, &is_closed)) {
+        return false;
+    }
+    if (has_lost_members(r, MAP_GONE)) {
+        return pause_as(r, "working", "the transactions of the lost nodes are being settled");
+    }
+    return is_closed ? pause_as(r,
+                                "done",
+                                "the cluster is closed for a restore or an import; repeat that, or "
+                                "see `dougong doctor`")
+                     : pause_as(r, "done", "all keys are served");
 }
 
 /* Each returns true if it has nothing left to do. */
@@ -373,6 +407,7 @@ static bool (*const steps[])(struct recovery *r) = {
     read_arguments,
     take_surveys,
     check_need,
+    check_space,
     fence,
     force_metadata,
     store_map,
@@ -398,6 +433,20 @@ static void write_group(const struct recovery *r, uint32_t group, struct buf *ou
     resp_field_count(out, "open_transactions", source->prepared);
 }
 
+/* The tool goes on with these numbers, because a stand-in may soon have a lost node's address. */
+static void write_nodes(const struct recovery *r, struct buf *out)
+{
+    struct buf list = buf_empty(BUF_UNBOUNDED);
+    for (uint32_t n = 1; n <= r->map->node_count; n++) {
+        if (r->order.is_lost[n - 1]) {
+            buf_printf(&list, "%s%" PRIu32, list.size > 0 ? "," : "", n);
+        }
+    }
+    resp_write_bulk_text(out, "nodes");
+    resp_write_bulk(out, buf_bytes(&list));
+    buf_deinit(&list);
+}
+
 static void write_reply(struct recovery *r, struct buf *out)
 {
     struct buf groups = buf_empty(BUF_UNBOUNDED);
@@ -413,9 +462,10 @@ static void write_reply(struct recovery *r, struct buf *out)
             count++;
         }
     }
-    resp_write_map(out, r->routine->resp, 3);
+    resp_write_map(out, r->routine->resp, 4);
     resp_field_text(out, "state", r->state);
     resp_field_text(out, "reason", r->why.text);
+    write_nodes(r, out);
     resp_write_bulk_text(out, "groups");
     resp_write_array(out, count);
     buf_append_bytes(out, buf_bytes(&groups));

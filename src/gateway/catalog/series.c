@@ -56,7 +56,8 @@ bool routine_read_series(struct catalog_routine *routine, const struct series *s
             return false;
         }
         newest = routine->call.value.integer;
-        routine->is_ahead = newest < known_before;
+        routine->is_ahead = newest < known_before ||
+                            (uint64_t)newest < routine->catalog->restater.floors[series->number];
         if (newest > series->known(routine->catalog) && !fetch(routine, series, newest)) {
             return false;
         }

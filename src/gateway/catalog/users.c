@@ -91,7 +91,7 @@ static bool restate(struct catalog_routine *routine, int64_t version, struct buf
     return true;
 }
 
-const struct series catalog_users = {CATALOG_KEY_USERS, known, take, restate};
+const struct series catalog_users = {CATALOG_KEY_USERS, known, take, restate, RECOVERY_USERS};
 
 /* ---- one change ------------------------------------------------------------------------------ */
 

@@ -138,6 +138,7 @@ static enum admission admit_recovery(struct session *session,
     return ADMISSION_REFUSED;
 }
 
+/* The map may show a majority that the logs lack. Then only the wait for the users tells. */
 static bool is_recovery_without_login(const struct session *session, const struct txn_command *c)
 {
     const struct server *s = session->server;
@@ -147,7 +148,8 @@ static bool is_recovery_without_login(const struct session *session, const struc
     }
     return acl_is_current(&s->acl, session->taken_us)
                ? command_credentials(c->command, c->args, c->arg_count, &given)
-               : s->missing != NULL || s->acl.version < s->acl.version_heard;
+               : s->missing != NULL || s->acl.version < s->acl.version_heard ||
+                     session->deadline.has_passed;
 }
 
 enum admission session_admit(struct session *session,

@@ -1,5 +1,6 @@
 /* This file writes a line to the node's log for each administrative command that is admitted. */
 #include "acl/rules.h"
+#include "command/admin/login.h"
 #include "command/monitor_text.h"
 #include "command/secret.h"
 #include "gateway/session/internal.h"
@@ -49,8 +50,10 @@ void session_audit(const struct session *session, const struct txn_command *c)
     if (!is_administrative(c) || session->is_inquiry) {
         return;
     }
+    struct credentials sender = {.user = client_user_name(&session->client)};
+    (void)command_credentials(c->command, c->args, c->arg_count, &sender); /* RECOVER-8 */
     buf_printf(&line, "client=%s user", session->client.peer);
-    monitor_append_quoted("=", client_user_name(&session->client), ARGUMENT_BYTES, &line);
+    monitor_append_quoted("=", sender.user, ARGUMENT_BYTES, &line);
     buf_append_text(&line, session->client.is_multi ? " queued" : " command");
     for (; i < c->arg_count && line.size < LINE_BYTES; i++) {
         bool shows = is_shown(c, i);

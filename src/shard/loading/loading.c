@@ -347,7 +347,7 @@ enum status shard_loading_shorten_delay(struct shard *s, const struct command_ca
     struct loading_order order = order_of(call);
     struct loading_state *load = &s->state.load;
     uint64_t now_ms = s->progress.stamp_ms;
-    if (order.number == load->order.number &&
+    if (order.number >= load->order.number &&
         order.lock_delay_ms < loading_lock_delay_ms(load, now_ms)) {
         load->locks_from_ms = order.lock_delay_ms > 0 ? now_ms + order.lock_delay_ms : 0;
     }

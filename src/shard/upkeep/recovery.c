@@ -2,6 +2,7 @@
 
 #include "base/codec.h"
 #include "base/level.h"
+#include "lock/recovery.h"
 #include "protocol/resp_writer.h"
 #include "shard/shard_internal.h"
 
@@ -96,10 +97,13 @@ enum status shard_recovery_apply(struct shard *s, const struct command_call *cal
     struct loading_state *load = &s->state.load;
     (void)decode(call->args[1], &order);
     raise_counter(s, order.token_floor);
-    if (order.lock_delay_ms > loading_lock_delay_ms(load, s->progress.stamp_ms)) {
+    if (s->options.group != 0 &&
+        order.lock_delay_ms > loading_lock_delay_ms(load, s->progress.stamp_ms)) {
         load->locks_from_ms = s->progress.stamp_ms + order.lock_delay_ms;
-        load->order.lock_delay_ms = 0; /* That of an earlier restore would shorten this one. */
+        load->order.lock_delay_ms = order.lock_delay_ms;
     }
+    lock_table_recover(s->state.locks, s->state.time_ms, shard_lease_clock_us(s));
+    shard_znodes_end_sessions(s);
     if (order.range.end > 0) {
         s->state.range = order.range;
         s->state.range_version = order.range_version;

@@ -32,19 +32,24 @@ bool shard_znodes_obstruct(const struct shard *s,
     return true;
 }
 
-/* Without znodes no session holds a lock, so none has to be waited for. */
-void shard_znodes_clear(struct shard *s)
+void shard_znodes_end_sessions(struct shard *s)
 {
-    struct view *view = &s->apply.view.base;
     struct znode_change ended = {.type = ZNODE_CHANGE_SESSION};
     while (zk_lease_first(s->state.locks, &ended.session)) {
         zk_lease_remove(s->state.locks, ended.session);
         shard_changes_znode(s, &ended);
     }
+    sweeper_forget(s);
+}
+
+/* Without znodes no session holds a lock, so none has to be waited for. */
+void shard_znodes_clear(struct shard *s)
+{
+    struct view *view = &s->apply.view.base;
     if (has_tree(s)) {
         view_select(view, DATABASE_ZNODES);
         view_flush(view);
     }
     s->sweeper->summary = (struct znode_summary){0};
-    sweeper_forget(s);
+    shard_znodes_end_sessions(s);
 }

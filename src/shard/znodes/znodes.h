@@ -31,6 +31,8 @@ MUST_CHECK bool shard_znodes_obstruct(const struct shard *s,
                                       struct view *view,
                                       const struct loading_order *order,
                                       bool *out_obstructs);
+/* Leaves their ephemerals to the sweeps (ZK-8). */
+void shard_znodes_end_sessions(struct shard *s);
 /* Drops the tree and all sessions for a restore. The group must have no other leases. */
 void shard_znodes_clear(struct shard *s);
 

@@ -1,18 +1,25 @@
 #!/usr/bin/env python3
 """`dougong recover` repairs in place the groups that have lost their majority."""
 
+import contextlib
 import re
+import signal
 import socket
 import subprocess
 import time
 from datetime import datetime
 
 import helpers  # noqa: F401
+import zk
+from certificates import await_line, client_files, log_of, node_files
 from distant import Distant
-from lib import check, check_eq, long, run, wait_until
+from lib import BINARY, check, check_eq, free_port, long, run, temp_dir, wait_until
 from members import REMOVED, SETTLE_SECONDS, Dataset, Members, check_says
+from released import binary_of
+from small_disk import Disk
 
 WATCHDOG_SECONDS = 280
+SOURCES = ("src/recovery/", "src/gateway/catalog/recovery.c", "src/shard/upkeep/recovery.c")
 ACCEPT = ["--accept-loss", "--lock-delay", "0"]
 ROW = r"group (\d+), slots \d+-\d+: node \d+ .* writes after (\S+ \S+) UTC"
 
@@ -54,6 +61,7 @@ def recover_from_one_of_three(cluster):
         check_says(survivor.verb("recover", 2, 3, *words, *ACCEPT, status=1), refusal)
     check_says(survivor.verb("recover", 2, 3, *ACCEPT), "recovered")
     values.verify(survivor)
+    check("secret" not in log_of(survivor), "the log hides the password")
     check(token(survivor, "bob") > before, "the token rises")
 
     for node in lost:
@@ -69,14 +77,14 @@ def test_a_current_survivor_has_everything():
     recover_from_one_of_three(Members(3, more=["--requirepass", "secret"]))
 
 
-@long("src/recovery/", "src/gateway/catalog/recovery.c")
+@long(*SOURCES)
 def test_a_distant_cluster_of_many_groups_is_recovered():
     with Distant(3, groups=16, more=["--requirepass", "secret"]) as cluster:
         cluster.links(70)
         recover_from_one_of_three(cluster)
 
 
-@long("src/recovery/", "src/gateway/catalog/recovery.c")
+@long(*SOURCES)
 def test_a_lagging_survivor_lacks_what_was_announced():
     cluster = Members(3, groups=16, more=["--requirepass", "secret"]).start()
     survivor, *lost = cluster.nodes
@@ -88,8 +96,7 @@ def test_a_lagging_survivor_lacks_what_was_announced():
     late = Dataset(lost[0], 200, 10, "late")
     before = token(lost[0], "ann")
     cluster.kill_all()
-    survivor.spawn()
-    wait_until(lambda: is_listening(survivor), SETTLE_SECONDS, "the survivor listens")
+    restart(survivor)
 
     check_says(survivor.verb("recover", 2, status=1), "node 3 does not answer")
     rows = re.findall(ROW, survivor.verb("recover", 2, 3, "--accept-loss", "--lock-delay", "1s"))
@@ -101,7 +108,7 @@ def test_a_lagging_survivor_lacks_what_was_announced():
     check(token(survivor, "bob") > before, "the token rises")
 
 
-@long("src/recovery/", "src/gateway/catalog/recovery.c")
+@long(*SOURCES)
 def test_other_groups_serve_meanwhile():
     cluster = Members(5, groups=16).start()
     cluster.wait_planned()
@@ -127,6 +134,182 @@ def test_other_groups_serve_meanwhile():
     cluster.wait_voters(cluster.living())
     cluster.wait_healthy()
     values.verify(survivor)
+
+
+def restart(node):
+    node.spawn()
+    wait_until(lambda: is_listening(node), SETTLE_SECONDS, "the survivor listens")
+
+
+def read_until(client, end):
+    seen = b""
+    while not seen.endswith(end):
+        byte = client.socket.recv(1)
+        check(byte, f"the connection has ended after {seen}")
+        seen += byte
+
+
+def is_closed(client):
+    try:
+        client.read()
+    except (EOFError, ConnectionError):
+        return True
+    return False
+
+
+@long(*SOURCES)
+def test_sessions_end_because_their_locks_may_be_lost():
+    cluster = Members(3)
+    survivor, *lost = cluster.nodes
+    ports = [free_port() for _ in cluster.nodes]
+    for node, port in zip(cluster.nodes, ports):
+        node.options += ["--listen-zookeeper", f"127.0.0.1:{port}"]
+    cluster.start()
+    session = survivor.call("SESSION.OPEN", "TTL", 600_000)
+    keeper = zk.Client(ports[1])
+    keeper.ok(zk.create("/kept"))
+    keeper.ok(zk.create("/early", mode=zk.EPHEMERAL))
+    wait_current(cluster, survivor)
+    survivor.stop()
+    cluster.wait_ready(lost)
+    check(lost[0].call("LOCK.ACQUIRE", "lock", session), "the grant that gets lost")
+    keeper.ok(zk.create("/late", mode=zk.EPHEMERAL))
+    cluster.kill_all()
+    restart(survivor)
+
+    def is_done():
+        return b"done" in list(
+            survivor.call("DOUGONG", "RECOVER", "ACCEPT-LOSS", "2,3", 900_000, 0)
+        )
+
+    wait_until(is_done, SETTLE_SECONDS, "the recovery")
+    check_says(survivor.call("SESSION.KEEPALIVE", session), "NOSESSION")
+    check_eq(zk.Client(ports[0], resume=keeper).session, 0, "the session of ZooKeeper's client")
+    check(survivor.status()["lock_delay_ms"] > 600_000, "the status has the delay")
+    check_says(survivor.verb("restore", "--lock-delay", "5m"), "ends in 300 s")
+    check_says(survivor.call("LOCK.ACQUIRE", "lock", "bob", "TTL", 100), "TRYAGAIN")
+    check_says(survivor.verb("restore", "--lock-delay", 0), "no lock delay now")
+    token(survivor, "bob")
+
+    def is_swept():
+        with contextlib.suppress(EOFError, ConnectionError), zk.Client(ports[0]) as heir:
+            return heir.ok(zk.children("/")) == ["kept", "zookeeper"] and heir.zxid > keeper.zxid
+
+    wait_until(is_swept, SETTLE_SECONDS, "a new session finds no old ephemeral")
+
+
+@long(*SOURCES)
+def test_a_gateway_with_a_full_disk_knows_more_than_its_logs():
+    library = "#!lua name=l\nredis.register_function('f', function() return %d end)"
+    with Disk(512) as disk:
+        cluster = Members(3, groups=2)
+        survivor, *lost = cluster.nodes
+        survivor.data = disk.data
+        cluster.start()
+        survivor.call("CONFIG", "SET", "notify-keyspace-events", "KA")
+        survivor.call("SET", "key", "early")
+        wait_current(cluster, survivor)
+        disk.fill()
+        survivor.wait_said("writes are refused until")
+        cluster.wait_ready()
+        for number in range(3):
+            check_eq(survivor.call("FUNCTION", "LOAD", "REPLACE", library % number), b"l", "LOAD")
+        survivor.call("CONFIG", "SET", "maxmemory", "100mb")
+        Dataset(survivor, 200, 10)
+        survivor.call("SET", "key", "late")
+        cache, listener, waiter = (survivor.client() for _ in range(3))
+        cache.send(b"HELLO 3\r\nCLIENT TRACKING ON\r\nGET key\r\n")
+        read_until(cache, b"late\r\n")
+        listener.call("SUBSCRIBE", "__keyspace@0__:key")
+        waiter.send(waiter.encode("BLPOP", "jobs", 0))
+        wait_until(lambda: b"blocked_clients:1" in survivor.call("INFO"), SETTLE_SECONDS, "BLPOP")
+        for node in lost:
+            node.process.send_signal(signal.SIGSTOP)
+
+        check_says(survivor.verb("recover", 2, 3, *ACCEPT, status=1), "disk of node 1 is full")
+        disk.empty()
+        survivor.verb("recover", 2, 3, *ACCEPT)
+        for node in lost:
+            node.process.send_signal(signal.SIGCONT)
+            check_eq(node.wait(), 70, "the exit status of a node that was frozen")
+        check(is_closed(listener), "a subscriber of key events is disconnected")
+        read_until(cache, b"invalidate\r\n_\r\n")
+        cache.send(b"GET key\r\n")
+        read_until(cache, b"early\r\n")
+        survivor.call("SET", "key", "new")
+        read_until(cache, b"invalidate\r\n*1\r\n$3\r\nkey\r\n")
+        survivor.call("RPUSH", "jobs", "job")
+        check_eq(waiter.read(), [b"jobs", b"job"], "the blocked pop")
+
+        backup = temp_dir() + "/backup"
+        survivor.verb("backup", backup)
+        survivor.stop()
+        rescue = [BINARY, "rescue", "--data", disk.data, backup + "2", "--accept-loss"]
+        subprocess.run(rescue, check=True, capture_output=True)
+    for file in backup, backup + "2":
+        heir = Members(1).start().nodes[0]
+        heir.call("FLUSHALL")
+        heir.verb("restore", file, "--accept-loss")
+        check_eq([heir.call("FCALL", "f", 0), heir.call("GET", "key")], [2, b"new"], file)
+        check_says(heir.call("CONFIG", "GET", "maxmemory"), str(100 << 20))
+
+
+@long(*SOURCES)
+def test_stand_ins_wait_for_a_recovery_over_tls():
+    cluster = Members(3, more=[*node_files(), "--tls-cluster", "yes"]).start()
+    survivor, *lost = cluster.nodes
+    values = Dataset(lost[0], 20, 10)
+    wait_current(cluster, survivor)
+    cluster.kill_all()
+    for node in lost:
+        node.data = temp_dir()
+    port = free_port()
+    survivor.options += ["--tls-port", str(port)]
+    for node in cluster.nodes:
+        node.options += ["--auto-join", "--await-restore"]
+        node.spawn()
+    for node in lost:
+        node.wait_said("has no majority")
+    words = ["recover", *(node.peer() for node in lost), *ACCEPT]
+    words += ["--connect", f"localhost:{port}", *client_files()]
+    check_says(subprocess.run([BINARY, *words], capture_output=True, timeout=60), "recovered;")
+    cluster.wait_ready()
+    values.verify(lost[0])
+
+
+@long(*SOURCES)
+def test_a_survivor_is_upgraded_after_the_loss():
+    cluster = Members(3, groups=2)
+    for node in cluster.nodes:
+        node.binary = binary_of(18)
+    survivor = cluster.start().nodes[0]
+    values = Dataset(survivor, 20, 10)
+    wait_current(cluster, survivor)
+    cluster.kill_all()
+    survivor.binary = BINARY
+    restart(survivor)
+    survivor.verb("recover", 2, 3, *ACCEPT)
+    values.verify(survivor)
+    cluster.nodes[1].check_refuses(REMOVED, 70)
+
+
+@long(*SOURCES)
+def test_a_restarted_node_admits_nobody_without_its_option():
+    cluster = Members(2).start()
+    survivor = cluster.nodes[0]
+    survivor.call("ACL", "SETUSER", "ops", "on", ">ops", "+@all")
+    survivor.call("CONFIG", "SET", "requirepass", "old")
+    cluster.kill_all()
+    restart(survivor)
+    check_says(survivor.verb("recover", 2, *ACCEPT, status=1), "start it with --requirepass")
+    survivor.kill()
+    survivor.password = "new"
+    survivor.options += ["--requirepass", "new"]
+    restart(survivor)
+    survivor.verb("recover", 2, *ACCEPT)
+    survivor.password = "ops"
+    survivor.verb("recover", 2, "--user", "ops", *ACCEPT)
+    await_line(survivor, 'user="ops"', "ACCEPT-LOSS")
 
 
 def is_listening(node):
