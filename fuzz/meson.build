@@ -20,6 +20,7 @@ fuzz_targets = {
     'peer': 'peer',
     'pubsub': 'pubsub',
     'rdb': 'migrate',
+    'recovery': 'recovery',
     'resp': 'protocol',
     'script': 'sandbox',
     'snapshot': 'snapshot',

@@ -468,6 +468,22 @@ TEST(a_map_that_does_not_fit)
     fake_env_deinit(&env);
 }
 
+TEST(lost_nodes_stand_before_the_map)
+{
+    struct identity in = joined();
+    struct identity out = {0};
+    fake_env_init(&env);
+    in.level = LEVEL_HOSTS;
+    in.is_lost[0] = in.is_lost[LIMIT_NODES - 1] = true;
+    round_trip(&in);
+    CHECK_EQ(load(&out), STATUS_OK);
+    CHECK(out.is_lost[0] && !out.is_lost[1] && out.is_lost[LIMIT_NODES - 1]);
+    buf_append(file(), "", 1);
+    CHECK(strstr((const char *)file()->data, "\nlost 1\nlost 256\nmap ") != NULL);
+    identity_deinit(&out);
+    fake_env_deinit(&env);
+}
+
 /* The file takes many reads. */
 TEST(a_founder_with_a_large_map)
 {

@@ -44,6 +44,18 @@ TEST(restore_takes_files_up_to_the_limit_or_aborts)
     CHECK(says(options_parse_restore(type(OPTIONS_PATHS_MAX + 1, args), &o), "more than"));
 }
 
+TEST(recover_needs_nodes_and_has_room_for_all)
+{
+    static struct options_recover o;
+    _Static_assert(OPTIONS_PATHS_MAX >= LIMIT_NODES, "any node may be lost");
+    CHECK_EQ(PARSE(recover, &o, "2", "c:7379"), STATUS_OK);
+    CHECK(o.nodes.count == 2 && !o.accepts_loss && o.lock_delay_ms == 30000);
+    CHECK_EQ(PARSE(recover, &o, "--accept-loss", "2", "--token-floor", "7"), STATUS_OK);
+    CHECK(o.nodes.count == 1 && o.accepts_loss && o.token_floor == 7);
+    CHECK(says(PARSE(recover, &o, "--accept-loss"), "name the lost nodes"));
+    CHECK(says(PARSE(recover, &o, "2", "--lock-delay", "200h"), "--lock-delay"));
+}
+
 TEST(rescue_needs_consent)
 {
     static struct options_rescue o;

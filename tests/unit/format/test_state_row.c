@@ -383,3 +383,22 @@ TEST(a_load_has_these_bytes)
     }
     buf_deinit(&out);
 }
+
+TEST(with_the_lock_delay_of_a_recovery)
+{
+    static const uint8_t delay[] = {0, 0, 0, 0, 1, 2, 0, 0, 0, 0, 0, 0, 3, 4, 0, 0};
+    struct state_row row = {
+        .base = {.index = 3, .term = 2},
+        .level = LEVEL_HOSTS,
+        .range.end = SLOT_COUNT,
+        .load = {.locks_from_ms = 0x0201, .order.lock_delay_ms = 0x0403},
+    };
+    struct buf out = buf_empty(KIB);
+    state_row_encode(&out, &row);
+    CHECK_BYTES(bytes_of(out.data + 105, sizeof delay), bytes_of(delay, sizeof delay));
+    row = (struct state_row){0};
+    CHECK_EQ(state_row_decode(buf_bytes(&out), &row), STATUS_OK);
+    CHECK_EQ(row.load.locks_from_ms, 0x0201);
+    CHECK_EQ(row.load.order.lock_delay_ms, 0x0403);
+    buf_deinit(&out);
+}

@@ -1,4 +1,5 @@
 /* Tests who holds and who waits. Each test ends by loading the table again from its rows. */
+#include "lock/recovery.h"
 #include "lock_world.h"
 
 #define SHARED_WAIT (LOCK_IS_SHARED | LOCK_MAY_WAIT)
@@ -275,6 +276,25 @@ TEST(a_closed_session_releases_and_leaves_its_queues)
     CHECK(has_text(of_session(&w, LOCK_CLOSE, 0), "-NOSESSION"));
     CHECK(has_text(of_session(&w, LOCK_KEEPALIVE, 0), "-NOSESSION"));
     CHECK(has_text(of_session(&w, LOCK_SESSION_INFO, 0), "-NOSESSION"));
+    world_stop(&w);
+}
+
+TEST(a_recovery_ends_waits_and_sessions_and_grants_nothing)
+{
+    struct lock_world w;
+    world_start(&w);
+    (void)of_session(&w, LOCK_OPEN, 0);
+    (void)take(&w, "a", SESSION, LOCK_IS_ROOT);
+    (void)take(&w, "a", "you", LOCK_MAY_WAIT);
+    lock_table_recover(w.table, 0, w.clock_us);
+    CHECK_TOLD(&w, "a granted S;a left you;a lost S;");
+    CHECK(has_text(of_session(&w, LOCK_KEEPALIVE, 0), "-NOSESSION"));
+    world_reload(&w);
+    world_lead(&w);
+    pass(&w, SESSION_TTL_MS - 1);
+    CHECK_BYTES(run_named(&w, "a", wish("me", 0)), NIL);
+    pass(&w, 1);
+    CHECK_EQ(lock_table_rows(w.table), 0);
     world_stop(&w);
 }
 
