@@ -533,13 +533,13 @@ void manual_help_verb(const char *verb, struct buf *out)
 
 void manual_help(struct buf *out)
 {
-    buf_printf(out, "Usage: dougong VERB [options]\n\n%s\n", about_all);
+    buf_printf(out, "Usage: dougong VERB [options]\n%s\n", about_all);
     for (const struct verb *v = verbs; v < VERBS_END; v++) {
         buf_printf(out, "  %-14s%s\n", v->name, v->summary);
     }
     buf_append_text(out,
                     "\n`dougong VERB --help` shows the options of a verb, and `man dougong` all.\n"
-                    "\nExit status, unless the help of a verb says more:\n");
+                    "Exit status, unless the help of a verb says more:\n");
     append_help_outcomes(usual_outcomes, out);
 }
 
