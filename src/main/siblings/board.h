@@ -42,9 +42,10 @@ struct board_row {
 
 struct board {
     struct board_row rows[LIMIT_SIBLINGS];
-    struct posting *postings; /* the metrics of each sibling; NULL without --http */
-    _Atomic uint64_t scrapes; /* the latest ticket for those */
-    _Atomic bool wants_stop;  /* A client has sent SHUTDOWN. */
+    struct posting *postings;   /* the metrics of each sibling; NULL without --http */
+    _Atomic uint64_t scrapes;   /* the latest ticket for those */
+    _Atomic bool wants_stop;    /* A client has sent SHUTDOWN. */
+    _Atomic bool has_recovered; /* `dougong recover` has taken nodes out of this cluster. */
 };
 
 static inline enum sibling_state board_state(const struct board_row *row, uint64_t now_ms)

@@ -63,29 +63,24 @@ bool sibling_dir_is_leaving(const char *dir)
     return access(path, F_OK) == 0;
 }
 
-static int remove_unless_identity(const char *path,
-                                  const struct stat *about,
-                                  int kind,
-                                  struct FTW *walk)
+static int remove_below(const char *path, const struct stat *about, int kind, struct FTW *walk)
 {
     (void)about;
-    bool is_identity = walk->level == 1 && strcmp(path + walk->base, IDENTITY_FILE) == 0;
     /* The lost+found of a mounted disk cannot be read. */
-    return walk->level == 0 || is_identity || kind == FTW_DNR ? 0 : remove(path);
+    return walk->level == 0 || kind == FTW_DNR ? 0 : remove(path);
 }
 
 static bool empty(const char *dir, const char *name)
 {
     char path[DISK_PATH_BYTES];
     disk_path(path, dir, name);
-    return nftw(path, remove_unless_identity, OPEN_DIRS_MAX, FTW_DEPTH | FTW_PHYS) == 0 ||
-           errno == ENOENT;
+    return nftw(path, remove_below, OPEN_DIRS_MAX, FTW_DEPTH | FTW_PHYS) == 0 || errno == ENOENT;
 }
 
 /* The dots lead through directories that are links to other disks. */
-static enum status delete_data(const char *dir, bool is_wanted, struct error *error)
+static enum status delete_data(const char *dir, struct error *error)
 {
-    if (is_wanted ? empty(dir, "log/.") && empty(dir, "store/.") : empty(dir, ".")) {
+    if (empty(dir, "log/.") && empty(dir, "store/.")) {
         return STATUS_OK;
     }
     return error_set(error, STATUS_IO, "%s: cannot be emptied: %s", dir, strerror(errno));
@@ -106,9 +101,23 @@ static enum status delete_identity(struct env *env, const char *dir, struct erro
     return s == STATUS_OK ? s : error_set(error, s, "%s: cannot be deleted", path);
 }
 
+/* A mount point stays. So does a directory with data that was set aside, or an operator's files. */
+static void delete_rest(const char *dir)
+{
+    static const char *const own[] =
+        {"log", "store", "reserve", "reserve.last", "users", "node.new", LEAVING_FILE, "LOCK"};
+    for (size_t i = 0; i < COUNT_OF(own); i++) {
+        char path[DISK_PATH_BYTES];
+        disk_path(path, dir, own[i]);
+        (void)remove(path);
+    }
+    (void)rmdir(dir);
+}
+
 enum status sibling_dir_clear(struct env *env,
                               const char *dir,
                               const struct identity *identity,
+                              bool has_drained,
                               bool is_wanted,
                               struct error *error)
 {
@@ -116,17 +125,13 @@ enum status sibling_dir_clear(struct env *env,
     if (s != STATUS_OK) {
         return error_set(error, s, "%s: cannot lock the directory", dir);
     }
-    /* A node that was given up in its absence may have the only copy of some writes. */
-    bool has_drained =
-        identity->map != NULL && map_node(identity->map, identity->number)->state >= MAP_REMOVING;
-    s = has_drained ? delete_data(dir, is_wanted, error)
-                    : node_set_aside(env, dir, identity, error);
+    s = has_drained ? delete_data(dir, error) : node_set_aside(env, dir, identity, error);
     s = s == STATUS_OK ? delete_identity(env, dir, error) : s;
     if (s == STATUS_OK && has_drained) {
         env_log(env, ENV_LEVEL_INFO, "sibling_deleted data=%s", dir);
     }
     if (s == STATUS_OK && !is_wanted) {
-        (void)rmdir(dir); /* A mount point stays, and so does what was set aside. */
+        delete_rest(dir);
     }
     return s;
 }

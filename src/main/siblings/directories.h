@@ -15,12 +15,14 @@ uint32_t sibling_dir_count(const char *server_dir);
 void sibling_dir_set_leaving(const char *dir, bool is_leaving);
 bool sibling_dir_is_leaving(const char *dir);
 /*
- * Frees the directory of a node that the cluster has removed (MAIN-9). If it is wanted for a new
- * node, only log, store and identity go. After a crash the identity is still there, or all is done.
+ * Frees the directory of a node that the cluster has removed (MAIN-9). Unless it has drained, its
+ * data is set aside. If the directory is wanted for a new node, only log, store and identity go.
+ * After a crash the identity is still there, or the data is gone.
  */
 MUST_CHECK enum status sibling_dir_clear(struct env *env,
                                          const char *dir,
                                          const struct identity *identity,
+                                         bool has_drained,
                                          bool is_wanted,
                                          struct error *error);
 

@@ -132,6 +132,20 @@ static enum status check_cluster(const struct sibling *s,
     return STATUS_OK;
 }
 
+/*
+ * A node that was given up in its absence may have the only copy of some writes. A recovery may
+ * also have given up one whose removal had begun.
+ */
+static bool has_drained(const struct sibling *s, const struct identity *identity)
+{
+    const struct map *map = identity->map;
+    if (identity->number == 0) {
+        return true; /* It was removed before it had heard of its admission. */
+    }
+    return map != NULL && map_node(map, identity->number)->state >= MAP_REMOVING &&
+           (!s->board->has_recovered || cluster_is_dismissed(map, identity->number));
+}
+
 /* Returns NOT_FOUND if the directory has no node, or has none any more. */
 static enum status examine(struct sibling *s,
                            struct env *env,
@@ -156,7 +170,12 @@ static enum status examine(struct sibling *s,
     }
     env_log(env, ENV_LEVEL_INFO, "the node of %s was removed from the cluster", s->dir);
     (void)await_member(s); /* A server whose nodes were all removed must not found a cluster. */
-    status = sibling_dir_clear(env, s->dir, identity, is_wanted(s, s->sharing.index), error);
+    status = sibling_dir_clear(env,
+                               s->dir,
+                               identity,
+                               has_drained(s, identity),
+                               is_wanted(s, s->sharing.index),
+                               error);
     if (status != STATUS_OK) {
         return status;
     }
@@ -235,6 +254,9 @@ static void remove_sibling(struct sibling *s, struct cluster *c, uint32_t number
 static void tend_siblings(struct sibling *s, struct cluster *c)
 {
     uint32_t surplus = 0;
+    if (c->map->recovered != 0) {
+        s->board->has_recovered = true;
+    }
     for (uint32_t i = 0; i < s->configuration->siblings; i++) {
         struct board_row *row = &s->board->rows[i];
         if (i < s->sharing.index && row->state == SIBLING_READY) {

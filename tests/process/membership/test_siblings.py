@@ -56,8 +56,12 @@ def test_a_lone_server() -> None:
 
     server.kill_with_nodes()
     server.count = 2
+    folder = Path(server.data, "sibling.3")
+    (folder / "replaced.1").mkdir()
+    (folder / "backup").touch()
     server.spawn()
-    server.wait_folders("sibling.2")
+    wait_until(lambda: not (folder / "LOCK").exists(), SECONDS, "the third node is deleted")
+    check_eq(sorted(os.listdir(folder)), ["backup", "replaced.1"], "what is left of it")
     server.wait_serving(2)
     data.verify(server)
     with server.client() as client:
@@ -194,6 +198,8 @@ def test_an_interrupted_fall() -> None:
 
     for other in (second, third):
         other.kill()
+    for aside in list(Path(first.data).glob("sibling.*/replaced.*")):
+        shutil.rmtree(aside)
     first.restart(None)
     wait_until(first.serving, SECONDS, "the port answers")
     check_says(first.call("GET", "key"), "CLUSTERDOWN")
@@ -243,6 +249,28 @@ def test_a_lost_volume() -> None:
     wait_until(lambda: made[0].serving() == {5, 6}, SECONDS, "two new nodes serve")
     made[0].wait_settled(4)
     data.verify(made[0])
+
+
+@long("src/main/siblings/")
+def test_a_recovery_ends_a_removal() -> None:
+    first, second, third = start(servers([2, 1, 1], ["--groups", "4"]))
+    data = Dataset(first, 20, 100)
+    folder = Path(first.data, "sibling.2")
+    os.kill(first.pids(1)[0], signal.SIGSTOP)  # Only this node could take the votes of the other.
+    second.verb("remove", 4, "--no-wait")
+    wait_until(lambda: b"removing" in (folder / "node").read_bytes(), SECONDS, "it stores that")
+    first.kill_with_nodes()
+    third.kill()
+    away = folder.rename(Path(first.data, "away"))
+    first.count = 1
+    first.spawn()
+    first.wait_serving(1)
+    second.verb("recover", 3, 4, "--accept-loss", "--lock-delay", "1s")
+    away.rename(folder)
+    first.restart(1)
+    wait_until(lambda: not (folder / "node").exists(), SECONDS, "its directory is cleared")
+    check(list(folder.glob("replaced.1/log/*.log")), "its log is gone")
+    data.verify(first)
 
 
 @long("src/main/")
