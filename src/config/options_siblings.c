@@ -62,8 +62,7 @@ static enum status check_series(const struct options *o,
     return STATUS_OK;
 }
 
-/* Returns true if --cluster or --join names another server at this host, and at this port or any.
- */
+/* Returns true if --cluster or --join names another server at this host and port. */
 static bool names_neighbour(const struct options *o, uint32_t port)
 {
     struct bytes own = bytes_of_text(o->peer_listen);
@@ -72,7 +71,7 @@ static bool names_neighbour(const struct options *o, uint32_t port)
         while (at != NULL && *at != '\0') {
             struct bytes other = bytes_of(at, strcspn(at, ","));
             if (bytes_equal(address_host(other), address_host(own)) && !bytes_equal(other, own) &&
-                (port == 0 || address_port(other) == port)) {
+                address_port(other) == port) {
                 return true;
             }
             at += other.size + strspn(at + other.size, ",");
@@ -198,8 +197,7 @@ void options_become_sibling(struct options *o, uint32_t index, uint32_t count)
     node->disk_reserve = part_of(o, node->disk_reserve, 1);
     o->io_threads = (uint32_t)part_of(o, o->io_threads, 1);
     /* Whoever tries several servers on one loopback address expects that any of them may stop. */
-    if (o->host == NULL && address_host_is_loopback(bytes_of_text(o->host_name)) &&
-        names_neighbour(o, 0)) {
+    if (o->host == NULL && address_host_is_loopback(bytes_of_text(o->host_name))) {
         memcpy(o->host_name, o->peer_listen, ADDRESS_BYTES);
     }
     if (index > 0) {

@@ -24,6 +24,7 @@
 #include "cluster/internal.h"
 #include "cluster/map/role_report.h"
 #include "cluster/members/members.h"
+#include "config/address.h"
 #include "placement/founding.h"
 #include "placement/map_edit.h"
 #include "placement/planner.h"
@@ -54,6 +55,25 @@ static bool send_to_leader(struct cluster *c, enum map_message type, struct byte
     return c->level >= LEVEL_MANY_GROUPS && cluster_map_send(c, leader, type, report);
 }
 
+/*
+ * On loopback, a server with siblings names its host HOST:PORT. The servers beside it must do so
+ * too, or they would count as one host, and leave it a majority (MOVE-16).
+ */
+static bool is_beside_siblings(const struct map *map, const struct map_profile *own)
+{
+    struct bytes host = address_host(bytes_of_text(own->peer));
+    if (!bytes_equal_text(host, own->host) || !address_host_is_loopback(host)) {
+        return false;
+    }
+    for (uint32_t n = 1; n <= map->node_count; n++) {
+        struct bytes other = bytes_of_text(map_node(map, n)->profile.host);
+        if (bytes_equal(address_host(other), host) && other.size > host.size) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void report_nodes(struct cluster *c)
 {
     struct keeper *k = &c->keeper;
@@ -61,6 +81,9 @@ static void report_nodes(struct cluster *c)
     struct map_profile own = c->profile;
     if (c->level < LEVEL_LINKS) {
         own.is_non_voting = map_node(c->map, self)->profile.is_non_voting;
+    }
+    if (is_beside_siblings(c->map, &own)) {
+        map_set_word(own.host, c->profile.peer);
     }
     if (!map_is_same_profile(&map_node(c->map, self)->profile, &own)) {
         map_node(draft(c), self)->profile = own;

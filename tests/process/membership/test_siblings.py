@@ -214,6 +214,19 @@ def test_an_interrupted_fall() -> None:
     data.verify(first)
 
 
+@long("src/config/options_siblings", "src/cluster/map/")
+def test_servers_on_loopback_are_hosts() -> None:
+    made = servers([3, None, None], ["--groups", "4"])
+    for server in made:
+        del server.options[server.options.index("--host") :]
+    first, second, _ = start(made)
+    hosts = {row["host"] for row in second.table("NODES")}
+    check_eq(hosts, {server.peer() for server in made}, "the hosts")
+    data = Dataset(first, 20, 100)
+    first.kill_with_nodes()
+    data.verify(second)
+
+
 @long("src/main/", "src/verbs/order")
 def test_the_operator_removes_nodes() -> None:
     first, second, _ = start(servers([2, 2, 1]))
