@@ -82,6 +82,7 @@ void roster_see_map(struct roster *r, const struct sim_env *e)
     ensure(map->node_count <= ROSTER_NUMBERS_MAX);
     map_destroy(r->map);
     r->map = map_copy(map);
+    r->was_left_alone = r->was_left_alone || planner_voters_min(r->map) == 1;
     for (uint32_t n = 1; n <= map->node_count; n++) {
         r->was_forced = r->was_forced || map_node(map, n)->is_forced;
     }
@@ -171,9 +172,12 @@ void roster_see_members(struct roster *r,
         return;
     }
     bool is_short = voters < g->voters && voters < PLANNER_COPIES;
-    if (is_short &&
-        (voters < PLANNER_VOTERS_MIN || !(r->was_forced || has_rebuilt_voter(r, group)))) {
+    if (is_short && ((voters < PLANNER_VOTERS_MIN && !r->was_left_alone) ||
+                     !(r->was_forced || has_rebuilt_voter(r, group)))) {
         world_fail(leader->world, "group %" PRIu32 ": a voter goes before another votes", group);
+    }
+    if (is_short && voters == 1) {
+        reached("sim: a group goes from two voters to one");
     }
     memcpy(g->members, members, count * sizeof members[0]);
     g->member_count = count;

@@ -24,6 +24,7 @@ struct roster {
     struct buf sums;                /* the checksum of each epoch's map, or 0 */
     uint32_t epochs[SIM_NODES_MAX]; /* of each machine's map at the last sample */
     bool was_forced;
+    bool was_left_alone; /* One of the last two nodes was removed. */
 };
 
 void roster_init(struct roster *r, struct sim_network *network);

@@ -1,6 +1,7 @@
 #include "sim/faults/operator.h"
 
 #include "base/assert.h"
+#include "placement/map_edit.h"
 #include "placement/planner.h"
 
 #define PURPOSE_OPERATOR 941u
@@ -216,6 +217,17 @@ static bool force(struct admin *o, struct sim_env *e)
     return true;
 }
 
+static bool leave_one(struct admin *o, struct sim_env *e)
+{
+    if (!o->options.may_force || !is_listed(o, e) || has_loss(o) || count(o, is_staying) != 2 ||
+        !orders_are_done(&o->orders) || !map_would_leave_one(map_of(o), e->number)) {
+        return false;
+    }
+    o->has_forced = true;
+    orders_wish(&o->orders, e->number, MAP_REMOVING, true);
+    return true;
+}
+
 bool admin_lose(struct admin *o, struct sim_env *e)
 {
     if (!e->is_up || !(e->number == 0 || (has_spare(o) && admin_may_kill(o, e)))) {
@@ -303,7 +315,9 @@ static void act(struct admin *o)
     bool is_short = count(o, is_staying) < PLANNER_COPIES && prng_chance(&o->prng, 300);
     action_fn action = o->options.nodes_min > 0 ? harmless[prng_below(&o->prng, COUNT_OF(harmless))]
                                                 : actions[prng_below(&o->prng, COUNT_OF(actions))];
-    if (act_anywhere(o, is_short ? join : action)) {
+    bool is_pair = o->options.may_force && map_count_nodes(map_of(o)) == 2;
+    if ((is_pair && prng_chance(&o->prng, 500) && act_anywhere(o, leave_one)) ||
+        act_anywhere(o, is_short ? join : action)) {
         o->is_waiting = prng_chance(&o->prng, 400);
         uint64_t gap_us = o->is_waiting ? world_paced(o->world, WAIT_US)
                                         : prng_below(&o->prng, o->options.gap_us_max);

@@ -444,7 +444,7 @@ enum status engine_change(struct engine *e,
     struct engine_config current;
     engine_config(e, &current);
     if (!engine_config_is_valid(config) || !engine_config_is_one_change(&current, config) ||
-        !guard_g4_leaves_voters(&current, config)) {
+        !guard_g4_leaves_voters(config, e->id)) {
         return STATUS_INVALID;
     }
     /* With that entry alone in its log, it could neither campaign nor give the old set its vote. */

@@ -228,7 +228,7 @@ MUST_CHECK enum status engine_config_applied(struct engine *e,
  * Returns BUSY, meaning try again, if this member is not the leader, if a change, promotion or
  * transfer is in progress, or if no entry of the current term is committed yet (G11; the engine
  * proposes a no-op if the term has no entry). Returns INVALID for any other
- * configuration, if the change would go from two voters to one (G4), or if this leader is outgoing.
+ * configuration, if another would be left as the sole voter (G4), or if this leader is outgoing.
  */
 MUST_CHECK enum status engine_change(struct engine *e,
                                      uint64_t now_ms,

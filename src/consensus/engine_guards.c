@@ -140,10 +140,15 @@ bool guard_g4_is_sole_voter(const struct engine_config *config, uint64_t id)
     return engine_config_is_voter(config, id) && engine_config_voters(config) == 1;
 }
 
-/* G4: after a change from two voters to one, both could lead in the same term. */
-bool guard_g4_leaves_voters(const struct engine_config *from, const struct engine_config *to)
+/*
+ * G4: only the leader may be left as the sole voter. Another would lead without an election, while
+ * this one still does. The leader is in every majority of two, so nobody is elected without its
+ * durable vote, and the term that it next gives itself is above all in which it has voted. If a
+ * crash takes the change back, the other has not seen it (G14), and still votes.
+ */
+bool guard_g4_leaves_voters(const struct engine_config *to, uint64_t leader)
 {
-    return engine_config_voters(to) >= 2 || engine_config_voters(from) < 2;
+    return engine_config_voters(to) >= 2 || engine_config_is_voter(to, leader);
 }
 
 /*

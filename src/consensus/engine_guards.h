@@ -39,8 +39,8 @@ void guard_g3_append(const struct raft *r, struct engine_message *m);
 uint32_t guard_g3_trailing(uint32_t trailing, uint32_t max_inflight);
 /* Returns true if this member would lead without an election, so it must begin a new term. */
 bool guard_g4_is_sole_voter(const struct engine_config *config, uint64_t id);
-/* Returns false if the change would go from two or more voters to fewer than two. */
-bool guard_g4_leaves_voters(const struct engine_config *from, const struct engine_config *to);
+/* Returns false if the change would leave a sole voter that is not the leader. */
+bool guard_g4_leaves_voters(const struct engine_config *to, uint64_t leader);
 /* Returns the index of the configuration to report as committed before `m` is delivered, or 0. */
 uint64_t guard_g5_committed(const struct raft *r, const struct engine_message *m);
 /* Returns the commit index to deliver to libraft with the append `m`. */

@@ -197,7 +197,7 @@ static enum members_step demote(struct change *c)
     if (worst == c->now->count) {
         return MEMBERS_DONE;
     }
-    if (c->voters <= 2) {
+    if (c->voters <= (c->wish->may_leave_one ? 1u : 2u)) {
         return MEMBERS_BLOCKED;
     }
     answering -= c->conditions[worst] != MEMBER_SILENT ? 1 : 0;

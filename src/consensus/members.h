@@ -3,7 +3,7 @@
  * force and the desired members, so a new leader can continue where a dead one stopped (MOVE-8).
  * Each step changes one member: unwanted learners and the replicas of rebuilt nodes are removed,
  * new replicas are added as learners and promoted once they have caught up, and only then do other
- * voters lose their vote (MOVE-9). No step goes from two voters to one (MOVE-6, G4).
+ * voters lose their vote (MOVE-9). Of two voters, only the leader can be left (MOVE-6, G4).
  *
  * Where members fail together, the sets of voters on that way are worse than those at its ends. All
  * votes then move at once, through a joint configuration (MOVE-17).
@@ -26,6 +26,7 @@ struct members_wish {
     unsigned voters;
     uint64_t ids[ENGINE_MEMBERS_MAX];
     enum members_way way;
+    bool may_leave_one; /* Without this, two voters never become one. */
 };
 
 enum member_condition {

@@ -92,6 +92,19 @@ static const char *voting_hint(const struct map *map)
     return "";
 }
 
+bool map_would_leave_one(const struct map *map, uint32_t number)
+{
+    if (map_count_nodes(map) != 2 || count_others(map, number) != 1) {
+        return false;
+    }
+    for (uint32_t n = 1; n <= map->node_count; n++) {
+        if (map_has_node(map, n) && !map_has_vote(map, n)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static enum status check_forced(const struct map *map, uint32_t number, struct error *error)
 {
     if (count_others(map, number) >= PLANNER_VOTERS_MIN || !map_has_vote(map, number)) {
@@ -99,8 +112,8 @@ static enum status check_forced(const struct map *map, uint32_t number, struct e
     }
     return error_set(error,
                      STATUS_INVALID,
-                     "fewer than two nodes would be left, and no group can safely go from two "
-                     "voters to one; join another node first%s",
+                     "fewer than two nodes would be left, which only `remove --force` in a "
+                     "cluster of two may do; join another node first%s",
                      voting_hint(map));
 }
 
@@ -172,7 +185,9 @@ enum status map_remove(struct map *map, uint32_t number, bool is_forced, struct 
         return STATUS_OK;
     }
     bool is_short = is_needed(map, number);
-    s = check_forced(map, number, error);
+    if (!is_forced || !map_would_leave_one(map, number)) {
+        s = check_forced(map, number, error);
+    }
     if (s == STATUS_OK && is_short && !is_forced && map_has_vote(map, number)) {
         s = refuse_removal(map, number, error);
     }

@@ -15,6 +15,9 @@ uint32_t map_free_number(const struct map *map);
  */
 uint32_t map_join(struct map *map, const struct map_profile *profile);
 
+/* Returns true if the cluster has only this node and one that stays, and both have votes. */
+bool map_would_leave_one(const struct map *map, uint32_t number);
+
 /* These four return INVALID, with a sentence for the operator, if they change nothing. */
 MUST_CHECK enum status map_drain(struct map *map,
                                  uint32_t number,

@@ -20,6 +20,16 @@ uint32_t planner_copies(const struct map *map, uint32_t group)
     return group == 0 || map->group_count == 2 ? PLANNER_COPIES_WIDE : map_copies(map);
 }
 
+uint32_t planner_voters_min(const struct map *map)
+{
+    for (uint32_t n = 1; n <= map->node_count; n++) {
+        if (map_node(map, n)->state == MAP_REMOVING && map_node(map, n)->is_forced) {
+            return map_count_nodes(map) == 2 ? 1 : PLANNER_VOTERS_MIN;
+        }
+    }
+    return PLANNER_VOTERS_MIN;
+}
+
 /*
  * Four voters survive no more failures than three, and wait for one more disk. That is worth it
  * only to an operator who has asked for five copies: any two disks may then be lost.
@@ -122,11 +132,11 @@ static struct lineup line_up(const struct planner *p, uint32_t number, const str
     return l;
 }
 
-/* A forced node votes only if the group would otherwise go from two voters to one. */
+/* A forced node votes only if the group would otherwise have too few voters (MOVE-6). */
 static bool may_vote(const struct planner *p, const struct map_replica *r, uint32_t at)
 {
-    return !is_hopeless(p, r) &&
-           (!node_of(p, r)->is_forced || at < (r->role == MAP_VOTER ? PLANNER_VOTERS_MIN : 1));
+    return !is_hopeless(p, r) && (!node_of(p, r)->is_forced ||
+                                  at < (r->role == MAP_VOTER ? planner_voters_min(p->map) : 1));
 }
 
 /* A group is to have so many voters, and at most so many of them in one guarded domain. */

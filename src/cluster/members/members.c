@@ -50,7 +50,12 @@ static enum map_role role_of(const struct engine_config *config, uint64_t id)
 struct members_limits node_members_limits(const struct map *map, uint32_t group, uint32_t level)
 {
     unsigned guards = level >= LEVEL_HOSTS ? majorities_guards_of(map, group) : 0;
-    return (struct members_limits){map, guards, map_is_forced(map, group) ? 0 : map_copies(map)};
+    return (struct members_limits){
+        .map = map,
+        .guards = guards,
+        .voters_min = map_is_forced(map, group) ? 0 : map_copies(map),
+        .may_leave_one = level >= LEVEL_HOSTS && planner_voters_min(map) == 1,
+    };
 }
 
 /*
@@ -104,7 +109,7 @@ bool node_members_wished(const struct engine_config *now,
     if (lacks_voter) {
         reached("node: a node is no member, and was not heard yet");
     }
-    *out_wish = (struct members_wish){0};
+    *out_wish = (struct members_wish){.may_leave_one = limits.may_leave_one};
     if (limits.guards != 0) {
         lacks_voter = lacks_voter || is_step_back(now, row, limits);
         out_wish->way = lacks_voter ? MEMBERS_NOT_YET : MEMBERS_AT_ONCE;

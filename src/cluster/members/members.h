@@ -11,6 +11,7 @@ struct members_limits {
     const struct map *map;
     unsigned guards;     /* Unless there are none, votes move at once (placement/majorities.h). */
     uint32_t voters_min; /* No voter goes while fewer than so many are wished. */
+    bool may_leave_one;
 };
 
 struct members_limits node_members_limits(const struct map *map, uint32_t group, uint32_t level);

@@ -1,4 +1,5 @@
 /* This file carries out DOUGONG DRAIN, REMOVE, PREFER, COPIES and SPLIT, which change the map. */
+#include "base/level.h"
 #include "gateway/catalog/internal.h"
 #include "placement/map_edit.h"
 #include "placement/planner.h"
@@ -56,6 +57,11 @@ static enum status edit(const struct catalog *c,
         return redundancy_order(map, o->copies, error);
     }
     if (o->kind == ORDER_REMOVE) {
+        if (*c->options.level < LEVEL_HOSTS && map_would_leave_one(map, o->node)) {
+            return error_set(error,
+                             STATUS_INVALID,
+                             "fewer than two nodes would be left; upgrade both first");
+        }
         return map_remove(map, o->node, o->is_forced, error);
     }
     return o->is_undone ? map_undrain(map, o->node, error)

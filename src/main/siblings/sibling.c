@@ -231,6 +231,17 @@ static bool is_alone_and_well(const struct sibling *s, const struct map *map)
     return own == map_count_nodes(map);
 }
 
+/* The last but one node can go only after the others, so a refusal means nothing until then. */
+static bool has_removal(const struct map *map)
+{
+    for (uint32_t n = 1; n <= map->node_count; n++) {
+        if (map_node(map, n)->state == MAP_REMOVING) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void remove_sibling(struct sibling *s, struct cluster *c, uint32_t number)
 {
     struct error error;
@@ -238,7 +249,8 @@ static void remove_sibling(struct sibling *s, struct cluster *c, uint32_t number
     enum status status = cluster_propose_removal(c, number, is_alone_and_well(s, c->map), &error);
     if (status == STATUS_OK) {
         env_log(c->env, ENV_LEVEL_INFO, "removing_sibling node=%" PRIu32, number);
-    } else if (status != STATUS_BUSY && s->refused_tag != tag && s->ready_ticks == STAYED_TICKS) {
+    } else if (status != STATUS_BUSY && s->refused_tag != tag && s->ready_ticks == STAYED_TICKS &&
+               !has_removal(c->map)) {
         s->refused_tag = tag;
         env_log(c->env,
                 ENV_LEVEL_WARNING,

@@ -177,8 +177,22 @@ def test_a_node_that_cannot_drain_keeps_its_files() -> None:
     wait_until(lambda: not (folder / "node").exists(), SECONDS, "it is removed")
     check(list(folder.glob("replaced.1/log/*.log")), "its log is gone")
     server.restart(None)
-    server.wait_said("is beyond --nodes 1, but goes on")
+    server.wait_folders("sibling.4")
     data.verify(server)
+
+
+@long("src/main/", "src/consensus/members", "src/placement/map_edit")
+def test_a_lone_server_goes_back_to_one_node() -> None:
+    (server,) = start(servers([4], ["--groups", "8"]))
+    data = Dataset(server, 100, 100)
+    server.restart(None)
+    server.wait_folders()
+    for count in (None, 2):
+        server.restart(count)
+        server.wait_settled(count or 1)
+        data.verify(server)
+        check_eq(server.call("MSET", "a", 1, "b", 2), "OK", "a transaction")
+        check_eq(server.call("PUBLISH", "channel", "text"), 0, "a message")
 
 
 @long("src/main/", "src/cluster/map/")

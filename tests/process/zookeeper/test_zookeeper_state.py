@@ -74,7 +74,7 @@ def test_a_tree_beyond_the_cache_moves_to_another_node():
     for chunk in chunks:
         creates = [zk.create("/big/", data(n), zk.EPHEMERAL_SEQUENTIAL) for n in chunk]
         check_eq([r.value for r in client.pipeline(creates)], list(map(path, chunk)), "paths")
-    # No group goes from two voters to one, so the first node needs two successors.
+    # The first node gets two successors.
     second, third = (with_port(cluster.guest(first.peer())) for _ in range(2))
     for node in second, third:
         node.start()

@@ -1,4 +1,5 @@
 /* These tests run DOUGONG DRAIN and REMOVE against a metadata group that the test plays. */
+#include "base/level.h"
 #include "fake_env.h"
 #include "gateway/catalog/internal.h"
 #include "gateway/router/internal.h"
@@ -67,11 +68,13 @@ static void order(struct world *w, const char *verb, const char *node, const cha
     for (; count < 4 && words[count] != NULL; count++) {
         args[count] = bytes_of_text(words[count]);
     }
+    static const uint32_t level = LEVEL_HOSTS - 1;
     *w = (struct world){0};
     fake_env_init(&w->env);
     w->catalog = catalog_create(&(struct catalog_options){
         .env = &w->env.base,
         .router = &w->router,
+        .level = &level,
         .map_stored = on_stored,
         .owner = w,
     });
@@ -128,6 +131,16 @@ TEST(an_order_is_planned_again_on_the_map_that_came_first)
     map_destroy(map);
 }
 
+TEST(an_older_cluster_keeps_two_nodes)
+{
+    struct world w;
+    struct map *map = founded(2, 1);
+    order(&w, "remove", "2", "force");
+    answer_map(&w, map);
+    finish(&w, "-ERR fewer than two nodes would be left; upgrade both first\r\n", 0);
+    map_destroy(map);
+}
+
 /* Each of two removals is allowed alone. */
 TEST(an_order_is_checked_again_too)
 {
@@ -139,8 +152,8 @@ TEST(an_order_is_checked_again_too)
     map_node(map, 3)->state = MAP_REMOVING;
     answer_map(&w, map);
     finish(&w,
-           "-ERR fewer than two nodes would be left, and no group can safely go from two voters "
-           "to one; join another node first\r\n",
+           "-ERR fewer than two nodes would be left, which only `remove --force` in a cluster of "
+           "two may do; join another node first\r\n",
            0);
     order(&w, "drain", "1", "undo");
     map_node(map, 1)->state = MAP_DRAINING;

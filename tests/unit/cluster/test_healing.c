@@ -143,6 +143,7 @@ static void check_change(struct group *g, const struct engine_config *next)
     }
     /* MOVE-6, MOVE-9 */
     unsigned least = g->world->may_have_two ? 2 : is_mended ? 3 : map_copies(map);
+    least = g->world->may_have_two && map_count_nodes(map) == 2 ? 1 : least;
     CHECK(voters >= voters_of(&g->config) || voters >= least);
     if (next->count > g->config.count) {
         uint64_t id = next->members[next->count - 1].id;

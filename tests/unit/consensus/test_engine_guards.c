@@ -216,14 +216,29 @@ TEST(g04_a_sole_voter_that_fell_back_leads_in_a_new_term)
     finish(&g);
 }
 
-TEST(g04_never_from_two_voters_to_one)
+TEST(g04_only_the_leader_is_left_of_two_voters)
 {
     struct group g;
     group_init(&g, &options, 2, 2, 2);
     elect(&g, 1);
-    CHECK_EQ(group_change(&g, 1, 2, GROUP_STANDBY), STATUS_INVALID);
-    CHECK_EQ(group_change(&g, 1, 2, GROUP_OUT), STATUS_INVALID);
+    CHECK_EQ(group_propose(&g, 1, 1), STATUS_OK);
+    group_settle(&g);
+    CHECK_EQ(group_change(&g, 1, 1, GROUP_STANDBY), STATUS_INVALID);
     CHECK_EQ(group_change(&g, 1, 1, GROUP_OUT), STATUS_INVALID);
+    uint64_t last = engine_last_index(engine_of(&g, 1));
+    CHECK_EQ(group_change(&g, 1, 2, GROUP_STANDBY), STATUS_OK);
+    group_deliver_link(&g, 1, 2);
+    CHECK_EQ(engine_last_index(engine_of(&g, 2)), last); /* A crash may still take it back. */
+    CHECK_EQ(engine_commit_index(engine_of(&g, 1)), last);
+    group_isolate(&g, 2, true);
+    group_settle(&g);
+    CHECK_EQ(engine_commit_index(engine_of(&g, 1)), last + 1);
+    group_crash(&g, 1, 0);
+    group_start(&g, 1);
+    group_isolate(&g, 2, false);
+    group_timeout(&g, 2);
+    group_settle(&g);
+    CHECK_EQ(group_leader(&g), 1u);
     finish(&g);
 }
 

@@ -171,7 +171,7 @@ TEST(no_safe_step)
     const uint64_t none[] = {0, 2};
     struct engine_config now = config_of(two, 2, 2);
     struct engine_config next = {0};
-    CHECK_EQ(step_to(&now, two, 1, NULL, &next), MEMBERS_BLOCKED); /* G4 */
+    CHECK_EQ(step_to(&now, two, 1, NULL, &next), MEMBERS_BLOCKED); /* MOVE-6 */
     CHECK_EQ(step_to(&now, same_node, 2, NULL, &next), MEMBERS_BLOCKED);
     CHECK_EQ(step_to(&now, none, 2, NULL, &next), MEMBERS_BLOCKED);
     CHECK_EQ(step_to(&now, two, 0, NULL, &next), MEMBERS_BLOCKED);

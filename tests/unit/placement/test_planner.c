@@ -100,6 +100,13 @@ TEST(without_another_node_only_force_takes_a_copy_away)
     map_node(map, 2)->state = MAP_DRAINING;
     map_node(map, 2)->is_forced = true;
     check_plan(map, "2v 1v"); /* MOVE-6 */
+    struct error error;
+    CHECK_EQ(map_remove(map, 2, true, &error), STATUS_INVALID);
+    map_node(map, 3)->state = MAP_GONE;
+    CHECK_EQ(map_remove(map, 2, false, &error), STATUS_INVALID);
+    CHECK_EQ(map_remove(map, 2, true, &error), STATUS_OK);
+    check_plan(map, "2v>n 1v");
+    CHECK_EQ(map_remove(map, 1, true, &error), STATUS_INVALID);
     map_destroy(map);
 }
 
