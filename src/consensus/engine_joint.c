@@ -81,7 +81,7 @@ static int step_timeout(struct engine *e,
     return rv;
 }
 
-/* Within a step, a leader's commit index gets no further than into the appends of that step. */
+/* libraft counts last in a step, after it has made its appends, so no follower hears its count. */
 static int step_commit(struct engine *e,
                        const struct engine_config *config,
                        struct raft_event *event)
@@ -101,7 +101,7 @@ static int step_commit(struct engine *e,
     r->commit_index = index > before && guard_term_of(r, index) == r->current_term ? index : before;
     for (unsigned i = 0; engine_has(e, RAFT_UPDATE_MESSAGES) && i < e->update.messages.n; i++) {
         if (e->update.messages.batch[i].type == RAFT_APPEND_ENTRIES) {
-            e->update.messages.batch[i].append_entries.leader_commit = r->commit_index;
+            ensure(e->update.messages.batch[i].append_entries.leader_commit == before);
         }
     }
     return 0;

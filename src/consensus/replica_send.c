@@ -182,12 +182,13 @@ bool replica_links_have_room(struct replica *r, uint64_t bytes)
     }
     struct engine_config config;
     engine_config(r->engine, &config);
-    unsigned needed = engine_config_voters(&config) / 2 + 1;
-    for (unsigned i = 0; i < config.count && needed > 0; i++) {
+    uint64_t has_room[ENGINE_MEMBERS_MAX];
+    for (unsigned i = 0; i < config.count; i++) {
         uint64_t id = config.members[i].id;
-        needed -= config.members[i].is_voter && (id == r->options.id || takes_next_entry(r, id));
+        has_room[i] =
+            config.members[i].is_voter && (id == r->options.id || takes_next_entry(r, id));
     }
-    return needed == 0 && !awaits_straggler(r, &config);
+    return engine_config_agreed(&config, has_room) != 0 && !awaits_straggler(r, &config);
 }
 
 /* ---- entries --------------------------------------------------------------------------------- */

@@ -170,6 +170,29 @@ TEST(a_silent_follower_gets_one_flight_and_holds_nobody)
     world_destroy(w);
 }
 
+/* Two of the three have room, but the new set needs the silent one. */
+TEST(a_joint_configuration_needs_room_in_both_sets)
+{
+    begin(70); /* So many entries may then be pending that the link fills first. */
+    propose_values(1, KIB);
+    world_calm(w);
+    struct engine_config config;
+    uint64_t index = 0;
+    struct replica *r = leader->replica;
+    replica_config(r, &config);
+    config.members[third->number - 1].side = ENGINE_OUTGOING;
+    replica_settle(r, engine_change(r->engine, replica_now_ms(r), &config, &index));
+    world_calm(w);
+    CHECK(index > 0 && replica_has_room(r, VALUE_BYTES));
+    w->is_cut[slow->number] = true;
+    for (unsigned mib = 0; replica_has_room(r, MIB / 2); mib++) {
+        CHECK(mib < 18);
+        propose_values(8, MIB / 8);
+        world_settle(w);
+    }
+    world_destroy(w);
+}
+
 /* Only what the follower lacks counts, not all that a write-back finds in memory. */
 TEST(a_slow_follower_needs_no_snapshot)
 {
