@@ -73,7 +73,7 @@ static bool has_stranger(const struct map *map, enum map_health worst)
     for (uint32_t n = 1; n <= map->node_count; n++) {
         const struct map_node *node = map_node(map, n);
         if (!map_has_told(node) && node->health <= worst &&
-            (node->state == MAP_MEMBER || map_has_vote(map, n))) {
+            (map_is_wanted(node) || map_count_replicas(map, n) > 0)) {
             return true;
         }
     }
@@ -85,7 +85,9 @@ bool founding_awaits_profiles(const struct map *map)
     return has_stranger(map, MAP_UP) && map_troubled_node(map) == 0;
 }
 
-/* A founder that went down before it said where it is may be beside any other, or the third host.
+/*
+ * A founder that went down before it said where it is may be beside any other, so it must not vote.
+ * If it may be the third host, the votes cannot be spread without it.
  */
 bool founding_is_over(const struct map *map)
 {

@@ -18,13 +18,15 @@ uint32_t majorities_count_beside(const struct map *map,
     return count;
 }
 
-/* A founder that has not said where it is may be the third host, unless its address names another.
+/*
+ * A founder that has not said where it is may be the third host, unless its address names another.
+ * An address tells no zone.
  */
 static bool seems_known(const struct map *map, const struct map_node *node)
 {
     for (uint32_t n = 1; !map_has_told(node) && n <= map->node_count; n++) {
         const char *host = map_node(map, n)->profile.host;
-        if (host[0] != '\0' &&
+        if (host[0] != '\0' && map_node(map, n)->profile.zone[0] == '\0' &&
             bytes_equal_text(address_host(bytes_of_text(node->profile.peer)), host)) {
             return true;
         }

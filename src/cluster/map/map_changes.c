@@ -318,10 +318,13 @@ static enum map_health health_of(const struct cluster *c, uint32_t number)
 {
     uint32_t absent_ms = c->presences[number - 1].absent_ms;
     enum map_health health = map_node(c->map, number)->health;
+    /* Clients wait while a founder of an unknown host votes, and it has no data yet (MOVE-18). */
+    bool is_stranger = !map_has_told(map_node(c->map, number));
+    bool is_given_up = is_stranger && c->map->is_founding && health == MAP_DOWN;
     if (is_present(c, number)) {
-        return MAP_UP;
+        return is_stranger && health == MAP_OUT ? MAP_OUT : MAP_UP;
     }
-    if (absent_ms >= c->options.down_out_ms) {
+    if (absent_ms >= c->options.down_out_ms || is_given_up) {
         return MAP_OUT;
     }
     return health == MAP_UP && absent_ms >= c->options.down_ms ? MAP_DOWN : health;

@@ -119,8 +119,8 @@ static void write_status(struct node *node, int resp, struct buf *reply)
         status.groups_led += leader == node->cluster.identity.number ? 1 : 0;
         status.groups_without_leader += leader == CLUSTER_NODE_NONE ? 1 : 0;
     }
-    status.is_healthy =
-        is_formed && status.groups_without_leader == 0 && moves_are_done(node->cluster.map);
+    status.is_healthy = is_formed && !node->server.is_founding &&
+                        status.groups_without_leader == 0 && moves_are_done(node->cluster.map);
     for (uint32_t n = 1; n <= node->cluster.map->node_count; n++) {
         status.disks_full += cluster_is_disk_full(&node->cluster, n) ? 1 : 0;
         status.is_healthy =

@@ -199,7 +199,8 @@ void node_report_health(void *owner, struct buf *out)
     struct buf links = buf_empty(MIB);
     h.figures[HEALTH_NODE] = c->identity.number;
     h.figures[HEALTH_LEVEL] = c->options.level_newest;
-    h.figures[HEALTH_IS_FORMED] = bootstrap_is_formed(&c->bootstrap);
+    bool awaits_first_map = node->server.is_founding && c->map->epoch == 0;
+    h.figures[HEALTH_IS_FORMED] = bootstrap_is_formed(&c->bootstrap) && !awaits_first_map;
     h.figures[HEALTH_IS_LOADING] = node_loading(node).size > 0;
     h.figures[HEALTH_UPTIME_MS] = uptime_ms(node);
     h.figures[HEALTH_LIMIT_BYTES] = node->maxmemory.max_bytes;

@@ -200,6 +200,24 @@ TEST(a_founding_ends_when_all_have_told_and_the_votes_have_moved)
     map_destroy(map);
 }
 
+TEST(a_founding_does_without_a_lost_founder_unless_it_may_be_the_third_zone)
+{
+    for (unsigned is_third = 0; is_third <= 1; is_third++) {
+        const char *zones = is_third ? "xxyyy" : "xxyyz";
+        struct map *map = listed("aaaaaa", GROUPS);
+        for (uint32_t n = 1; n <= 5; n++) {
+            map_node(map, n)->profile.zone[0] = zones[n - 1];
+        }
+        map->is_founding = true;
+        map_node(map, 6)->profile = (struct map_profile){.weight = 1, .peer = "a:6"};
+        map_node(map, 6)->health = MAP_OUT;
+        settle(map);
+        CHECK_EQ(map->is_founding, is_third);
+        CHECK_EQ(map_has_vote(map, 6), is_third);
+        map_destroy(map);
+    }
+}
+
 TEST(a_founding_waits_for_a_leaving_voter_of_an_unknown_host)
 {
     struct map *map = founded(6, 4);
