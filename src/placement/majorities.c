@@ -34,11 +34,17 @@ static bool seems_known(const struct map *map, const struct map_node *node)
     return false;
 }
 
+/* Such a node is as good as being removed, and its stand-in waits for its votes (MOVE-14). */
+static bool is_replaced(const struct map_node *node)
+{
+    return node->health == MAP_OUT && node->profile.peer[0] == '\0';
+}
+
 /* A host that is drained for maintenance comes back, so it keeps the votes that need it. */
 static bool counts(const struct map *map, uint32_t number)
 {
     const struct map_node *node = map_node(map, number);
-    return !seems_known(map, node) && !node->profile.is_non_voting &&
+    return !seems_known(map, node) && !is_replaced(node) && !node->profile.is_non_voting &&
            (node->state == MAP_MEMBER ||
             (node->state == MAP_DRAINING && !node->is_forced && map_has_vote(map, number)));
 }

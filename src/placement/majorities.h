@@ -12,7 +12,7 @@
 
 /*
  * Returns the cluster's guards. Nodes count whether they are up or not, unless they are non-voting,
- * drained, forced or being removed.
+ * drained, forced, being removed or being replaced.
  */
 unsigned majorities_guards(const struct map *map);
 /* Returns the same if two replicas of the group share a guarded domain, and else 0. */

@@ -109,6 +109,19 @@ TEST(the_third_host_is_drained_only_to_a_fourth_or_by_force)
     }
 }
 
+TEST(a_stand_in_on_another_host_replaces_the_third)
+{
+    struct map *map = listed("abc", GROUPS);
+    settle(map);
+    map_node(map, 3)->health = MAP_OUT;
+    CHECK_EQ(join_in(map, NULL, "a"), 4);
+    check_settled(map, "abc");
+    map_set_word(map_node(map, 3)->profile.peer, "");
+    check_settled(map, "aab");
+    CHECK_EQ(map_count_replicas(map, 3), 0);
+    map_destroy(map);
+}
+
 TEST(five_voters_need_two_hosts_with_two_nodes)
 {
     struct error error;
