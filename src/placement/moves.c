@@ -100,8 +100,8 @@ static const char *obstacle_of(const struct domains *d, const struct move *m)
         if (map_is_wanted(node) && node->health == MAP_UP && !seats_have(&others, n) &&
             !domains_admit(d, d->guards, n, &others, others.count / 2)) {
             bool is_zone = (d->guards & 1u << DOMAIN_ZONE) != 0 && node->profile.zone[0] != '\0';
-            return is_zone ? "; another zone would get a majority"
-                           : "; another host would get a majority";
+            return is_zone ? "; another zone" MOVE_REASON_GUARDED
+                           : "; another host" MOVE_REASON_GUARDED;
         }
     }
     return "";

@@ -5,6 +5,8 @@
 #include "placement/map.h"
 
 #define MOVE_REASON_BYTES 96u
+/* The reason of a stuck vote ends so if only MOVE-16 keeps it from another node. */
+#define MOVE_REASON_GUARDED " would get a majority"
 
 enum move_action {
     MOVE_COPY,

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "placement/moves.h"
 #include "verbs/net/ask.h"
 #include "verbs/query.h"
 #include "verbs/show.h"
@@ -13,6 +14,8 @@
 #define LOOK_US (200u * 1000u)
 /* A node whose copies cannot move gets so long to hand over the groups that it leads. */
 #define HAND_OVER_MS 10000u
+/* A node that is still up after so long is only cut off from the one that is asked. */
+#define DOWN_MS_MAX 15000u
 #define PROGRESS_EVERY_MS 1000u
 #define LINE_BYTES 400u
 
@@ -33,6 +36,9 @@ struct sight {
     char state[ASK_PRINTABLE_BYTES];
     int64_t replicas;
     int64_t leads;
+    bool is_connected;
+    bool is_down;
+    bool is_guarded; /* Others could take a vote of the node, but for MOVE-16. */
     int64_t moving;  /* moves of any node that are not stuck */
     int64_t percent; /* of the copy that will take longest; -1 if none is known */
     int64_t seconds_left;
@@ -103,6 +109,16 @@ static void choose_watched(struct order *o, struct bytes rows)
     }
 }
 
+static enum status send_order(struct order *o, const char *address)
+{
+    char number[sizeof "-9223372036854775808"];
+    (void)snprintf(number, sizeof number, "%" PRId64, o->number);
+    const char *how = o->options.is_undone ? "UNDO" : o->options.is_forced ? "FORCE" : NULL;
+    struct question q = {.words = {"DOUGONG", o->is_removal ? "REMOVE" : "DRAIN", number, how},
+                         .timeout_ms = ORDER_TIMEOUT_MS};
+    return query_ask(&o->asker, address, &q);
+}
+
 static enum status give(struct order *o)
 {
     struct bytes rows;
@@ -122,12 +138,7 @@ static enum status give(struct order *o)
                          "or give --no-wait",
                          o->watched);
     }
-    char number[sizeof "-9223372036854775808"];
-    (void)snprintf(number, sizeof number, "%" PRId64, o->number);
-    const char *how = o->options.is_undone ? "UNDO" : o->options.is_forced ? "FORCE" : NULL;
-    struct question q = {.words = {"DOUGONG", o->is_removal ? "REMOVE" : "DRAIN", number, how},
-                         .timeout_ms = ORDER_TIMEOUT_MS};
-    return query_ask(&o->asker, ask_current(&o->asker), &q);
+    return send_order(o, ask_current(&o->asker));
 }
 
 /* ---- watching -------------------------------------------------------------------------------- */
@@ -143,6 +154,14 @@ static void count_move(struct bytes row, struct sight *seen)
     }
 }
 
+static bool is_guarded(struct bytes move)
+{
+    struct bytes reason = show_text(move, "reason");
+    size_t size = strlen(MOVE_REASON_GUARDED);
+    return reason.size >= size &&
+           memcmp(reason.data + reason.size - size, MOVE_REASON_GUARDED, size) == 0;
+}
+
 static enum status look(struct order *o, struct sight *out)
 {
     struct bytes rows;
@@ -154,11 +173,14 @@ static enum status look(struct order *o, struct sight *out)
             ask_printable(show_text(row, "state"), out->state);
             out->replicas = show_number(row, "replicas");
             out->leads = show_number(row, "leads");
+            out->is_down = !bytes_equal_text(show_text(row, "health"), "up");
+            out->is_connected = show_number(row, "connected") == 1;
         }
     }
     s = s == STATUS_OK ? ask_rows(o, "MOVES", &rows) : s;
     while (s == STATUS_OK && resp_reply_take(&rows, &row)) {
         count_move(row, out);
+        out->is_guarded |= show_number(row, "node") == o->number && is_guarded(row);
     }
     return s;
 }
@@ -189,8 +211,33 @@ static void say_progress(struct order *o, const struct sight *seen)
     }
 }
 
+/*
+ * A dead host's nodes are removed one by one, and the first has nobody to leave its votes to. They
+ * help no group, so it goes without heirs. That gives no other host a majority.
+ */
+static enum status drop_votes(struct order *o)
+{
+    (void)printf("node %" PRId64
+                 " is down, and no other host or zone may take its votes; its groups "
+                 "lack a voter until the rest of its own is back, replaced or removed\n",
+                 o->number);
+    o->options.is_forced = true;
+    enum status s = send_order(o, o->watched);
+    o->moving_ms = ask_now_ms();
+    return s == STATUS_OK ? STATUS_INCOMPLETE : s;
+}
+
 static enum status end_stuck(struct order *o, const struct sight *seen)
 {
+    if (o->is_removal && !o->options.is_forced && seen->is_guarded && !seen->is_connected) {
+        /* The cluster is given its usual time to call the node down. */
+        if (seen->is_down) {
+            return drop_votes(o);
+        }
+        if (ask_now_ms() < o->moving_ms + DOWN_MS_MAX) {
+            return STATUS_INCOMPLETE;
+        }
+    }
     if (o->is_removal) {
         return error_set(
             &o->asker.error,

@@ -43,7 +43,10 @@ def test_a_host_is_lost_right_after_the_first_write() -> None:
     wait_until(is_stuck, SETTLE_SECONDS, "the lost host keeps its votes")
     check_eq(crowded_groups(last), [], "crowded groups after --down-out")
     check_says(last.verb("moves"), "another host would get a majority")
-    check_says(last.verb("remove", 1, status=1), "the rest of its host")
+    check_says(last.verb("remove", 1), "lack a voter", "node 1 is removed")
+    for row in last.table("GROUPS"):
+        check_eq(len({3, 4} & set(row["voting"])), 1, f"votes of host b in {row}")
+        check_eq(len({5, 6} & set(row["voting"])), 1, f"votes of host c in {row}")
     cluster.remove(lost[1])
     cluster.wait_healthy()
     check_says(last.verb("doctor", status=1), "shares the host")
