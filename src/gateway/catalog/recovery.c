@@ -356,13 +356,11 @@ static bool force_others(struct recovery *r)
 /* The new version is above all that are in use, so each node reads it (RECOVER-7). */
 static bool restate(struct recovery *r, enum recovery_series series)
 {
-    const struct recovery_report *best = NULL;
+    const struct recovery_report *best = r->survey.reports;
     uint64_t *floor = &r->order.floors[series];
     for (const struct recovery_report *at = r->survey.reports; at < r->survey.reports + LIMIT_NODES;
          at++) {
-        best = best == NULL || best->node == 0 || at->versions[series] > best->versions[series]
-                   ? at
-                   : best;
+        best = best->node == 0 || at->versions[series] > best->versions[series] ? at : best;
     }
     if (!routine_ask_version(r->routine,
                              all_series[series]->key,

@@ -627,3 +627,14 @@ TEST(a_change_outwaits_the_slow_hashing_of_the_one_before)
     CHECK_TEXT(finish(&second), "+OK\r\n");
     stop();
 }
+
+/* Some other survivor has version 2, which the metadata group has lost (RECOVER-7). */
+TEST(a_lost_version_is_not_given_to_another_change)
+{
+    start(ACL_OPEN, NULL);
+    CHECK_TEXT(ask("ACL SETUSER ann"), "+OK\r\n");
+    w.catalog->restater.floors[RECOVERY_USERS] = 2;
+    CHECK(strstr(ask("ACL SETUSER bob"), "TRYAGAIN") != NULL);
+    CHECK_EQ(w.acl.version, 1);
+    stop();
+}
