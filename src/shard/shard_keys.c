@@ -330,6 +330,15 @@ static bool each_prepared(struct shard *s, struct bytes argument, command_key_fn
     return each_effect(shard_commit_effects(s, argument), fn, ctx);
 }
 
+/* After a loss an ABORT may meet a committed head, and then writes its next piece (RECOVER-5). */
+static bool each_of_torn(struct shard *s, struct bytes argument, command_key_fn fn, void *ctx)
+{
+    struct txn_order order;
+    return txn_order_read(argument, &order) != STATUS_OK || order.id.sequence == 0 ||
+           participant_state(s->state.participant, &order.id) != TXN_STATE_COMMITTED ||
+           each_prepared(s, argument, fn, ctx);
+}
+
 /* An outcome has a compare for each key that it writes, so none is reported as written. */
 static bool each_used(struct shard *s, struct bytes outcomes, command_key_fn fn, void *ctx)
 {
@@ -380,7 +389,7 @@ const struct shard_handler shard_handlers[COMMAND_ID_COUNT] = {
     [COMMAND_ID_TXNPREPARE] = {shard_prepare_apply, each_in_work},
     [COMMAND_ID_TXNCHECK] = {shard_order_apply, NULL},
     [COMMAND_ID_TXNCOMMIT] = {shard_order_apply, each_prepared},
-    [COMMAND_ID_TXNABORT] = {shard_order_apply, NULL},
+    [COMMAND_ID_TXNABORT] = {shard_order_apply, each_of_torn},
     [COMMAND_ID_TXNRELEASE] = {shard_order_apply, NULL},
     [COMMAND_ID_TXNSEQUENCE] = {shard_order_apply, NULL},
     [COMMAND_ID_TXNEXECUTE] = {shard_order_apply, each_executed},

@@ -303,10 +303,10 @@ static enum status apply_command(struct shard *s,
     execution_set_level(e, s->state.level);
     e->work = 0;
     e->work_max = shard_may_pause(s) ? shard_work(s, WORK_STEP) : UINT64_MAX;
-    /* An earlier COMMIT of this entry may have changed which piece is next. */
+    /* An earlier outcome in this entry may have changed which piece is next. */
     struct txn_order order;
     struct txn_id piece;
-    if (c.command->id == COMMAND_ID_TXNCOMMIT &&
+    if ((c.command->id == COMMAND_ID_TXNCOMMIT || c.command->id == COMMAND_ID_TXNABORT) &&
         txn_order_read(s->args.list[1], &order) == STATUS_OK &&
         participant_next_piece(s->state.participant, &order.id, 0, &piece)) {
         is_prefetched = false;

@@ -77,6 +77,33 @@ TEST(a_commit_whose_vote_is_lost_has_no_effect)
     world_stop(&w);
 }
 
+TEST(an_abort_completes_the_pieces_of_a_committed_head)
+{
+    static const bool may_have_lost = true;
+    static struct shard_world w;
+    struct ask a;
+    struct work k;
+    world_start_missing(&w, NULL, 1000);
+    recover(&w, (struct shard_recovery){0});
+    work_init(&k);
+    work_add(&k, 0, "SET a 1");
+    k.work.flags = TXN_IS_LARGE;
+    k.work.piece = 1;
+    ask_work(&w, &a, COMMAND_ID_TXNPREPARE, &k, 2);
+    work_deinit(&k);
+    world_settle(&w);
+    buf_deinit(&a.reply);
+    ask_prepare(&w, &a, 1, TXN_IS_LARGE, "SET b 1");
+    world_settle(&w);
+    buf_deinit(&a.reply);
+    check_order(&w, COMMAND_ID_TXNCOMMIT, 1, 0, TXN_STATE_YES);
+    world_push_out(&w);
+    w.shard->options.may_have_lost = &may_have_lost;
+    check_order(&w, COMMAND_ID_TXNABORT, 1, 0, TXN_STATE_FINISHED);
+    check_command(&w, "GET a", "$1\r\n1\r\n");
+    world_stop(&w);
+}
+
 TEST(a_range_outside_the_slots_is_refused)
 {
     uint8_t argument[21] = {[15] = SLOT_COUNT >> 8};
