@@ -345,8 +345,25 @@ static bool switch_off(struct admin *o, struct sim_env *e)
     return true;
 }
 
+/* A drained third host keeps its votes, so a removal there waits for a sibling (MOVE-16). */
+static void undrain_hosts(struct admin *o)
+{
+    struct sim_env *const *machines = o->network->machines;
+    for (unsigned i = 0; i < o->network->machine_count; i++) {
+        bool has_member = machines[i]->options.host == 0;
+        for (unsigned j = 0; j < o->network->machine_count; j++) {
+            has_member |=
+                sim_env_shares_host(machines[i], machines[j]) && is_staying(o, machines[j]);
+        }
+        if (!has_member) {
+            (void)undrain(o, machines[i]);
+        }
+    }
+}
+
 static void tidy(struct admin *o)
 {
+    undrain_hosts(o);
     if (count(o, is_staying) < map_copies(map_of(o)) && !act_anywhere(o, undrain)) {
         (void)act_anywhere(o, join);
     }
