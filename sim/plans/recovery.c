@@ -460,11 +460,11 @@ static bool lose_and_recover(struct loss *v)
         do_without(v);
     }
     part_lost_from(v, 0);
-    v->are_alive = false; /* From now on a node may be a majority alone. */
     if (v->only_loads && !v->r->world.is_failed) {
         end_loads(v);
     }
     go_on(v);
+    v->are_alive = false; /* From now on a node may be a majority alone. */
     if (is_recovered && v->is_current) {
         reached("recovery: a current survivor loses nothing");
     }

@@ -178,7 +178,9 @@ static void check_write(struct loss *v, unsigned n, bool has_a, bool has_b)
     struct world *world = &v->r->world;
     uint64_t safe_ms = safe_ms_of(v, 'a', n);
     bool is_whole = has_a && (has_b || !w->is_transaction);
-    bool is_at_risk = !v->is_current && w->sent_ms <= v->lost_ms;
+    /* Nodes that are only cut off still commit by the messages that were on their way. */
+    bool is_at_risk =
+        (!v->is_current || (v->are_alive && w->told_ms >= v->lost_ms)) && w->sent_ms <= v->lost_ms;
     if (w->is_transaction) {
         /* Its votes precede its reply. Only a lost refusal can be guessed wrongly. */
         safe_ms = MIN(MIN(safe_ms, v->metadata_safe_ms),

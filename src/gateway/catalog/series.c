@@ -91,6 +91,22 @@ void routine_trim_series(struct catalog_routine *routine,
     }
 }
 
+/* A write that was sent before the loss may have landed beyond the end, so HLEN hid a gap. */
+static void fill_gaps(struct catalog_routine *routine,
+                      const struct series *series,
+                      int64_t last,
+                      struct bytes value)
+{
+    bool goes_on = true;
+    for (int64_t version = last - 1; goes_on && version > 0; version--) {
+        routine_renew(routine);
+        goes_on =
+            routine_ask_version(routine, series->key, COMMAND_ID_HLEN, 0, (struct bytes){0}) &&
+            routine->call.value.integer < last &&
+            routine_ask_version(routine, series->key, COMMAND_ID_HSETNX, version, value);
+    }
+}
+
 void routine_restate_series(struct catalog_routine *routine,
                             const struct series *series,
                             int64_t last)
@@ -104,13 +120,16 @@ void routine_restate_series(struct catalog_routine *routine,
         reached("recovery: a series is stored anew");
         goes_on = routine_ask_version(routine,
                                       series->key,
-                                      COMMAND_ID_HSETNX,
+                                      version < last ? COMMAND_ID_HSETNX : COMMAND_ID_HSET,
                                       version,
                                       buf_bytes(&value));
         if (goes_on && routine->call.value.integer == 1 &&
             version <= series->known(routine->catalog)) {
             routine_trim_series(routine, series, version - 1);
         }
+    }
+    if (goes_on) {
+        fill_gaps(routine, series, last, buf_bytes(&value));
     }
     buf_deinit(&value);
 }

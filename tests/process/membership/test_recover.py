@@ -209,8 +209,13 @@ def test_a_gateway_with_a_full_disk_knows_more_than_its_logs():
         survivor.call("CONFIG", "SET", "notify-keyspace-events", "KA")
         survivor.call("SET", "key", "early")
         wait_current(cluster, survivor)
-        disk.fill()
-        survivor.wait_said("writes are refused until")
+
+        def is_spent():
+            disk.fill()  # The node gives its reserve back in steps.
+            return "writes are refused until" in log_of(survivor)
+
+        wait_until(is_spent, SETTLE_SECONDS, "the disk has no room at all")
+        cluster.wait_placed(lambda row: row["leader"] in (2, 3), "the full node leads nothing")
         cluster.wait_ready()
         for number in range(3):
             check_eq(survivor.call("FUNCTION", "LOAD", "REPLACE", library % number), b"l", "LOAD")
