@@ -63,7 +63,7 @@ TEST(a_leader_hands_over_before_it_loses_its_vote)
     struct members_wish wish = {3,
                                 2,
                                 {heir->number, other_of(w, leader, heir)->number, leader->number},
-                                MEMBERS_ONE_BY_ONE};
+                                .way = MEMBERS_ONE_BY_ONE};
     CHECK_EQ(replica_set_members(leader->replica, &wish), MEMBERS_HAND_OVER);
     world_settle(w);
     CHECK(replica_is_leader(heir->replica));
