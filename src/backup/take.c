@@ -143,7 +143,8 @@ static enum status probe(struct take *t)
     if (is_confirmed && is_any_left && t->options.may_be_partial) {
         return STATUS_OK;
     }
-    t->retry.is_hopeless = is_confirmed;
+    /* A whole backup waits for the groups as long as for any other trouble. */
+    t->retry.is_hopeless = is_confirmed && t->options.may_be_partial;
     return refuse_lost(t, is_any_left);
 }
 

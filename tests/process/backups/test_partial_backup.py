@@ -61,7 +61,8 @@ def back_up_without(loses_metadata: bool) -> None:
         victim.kill()
     check_says(reply, "UNKNOWNRESULT")
 
-    check_says(node.verb("backup", partial, status=1), ",".join(map(str, lost)), "--partial")
+    if loses_metadata:  # A whole backup first waits for the groups, so only the long test tries.
+        check_says(node.verb("backup", partial, status=1), ",".join(map(str, lost)), "--partial")
     check_says(node.verb("backup", whole, "--partial", status=1), "exists")
     noted = Path(node.output).read_text().count("backup_done")
     for text in node.verb("backup", partial, "--partial"), offline("backup", "--verify", partial):
