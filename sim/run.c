@@ -590,11 +590,22 @@ static void stop_all(struct run *r)
     }
 }
 
+/* A node that still hands its groups over is up, but has not synced its store. */
+static bool have_all_restarted(const struct run *r)
+{
+    for (unsigned i = 0; i < r->plan.nodes; i++) {
+        if (r->nodes[i].is_up && r->nodes[i].is_stopping) {
+            return false;
+        }
+    }
+    return is_all_up(r);
+}
+
 static void restart_all(struct run *r)
 {
     stop_all(r);
     run_for(r, SECOND_US);
-    expect(r, is_all_up, ANSWER_PATIENCE_US, "not all nodes are up after a clean stop of all");
+    expect(r, have_all_restarted, ANSWER_PATIENCE_US, "not all nodes are up after a clean stop");
 }
 
 /* Restarts all nodes with either realistic sizes or the plan's small ones. */
