@@ -219,6 +219,9 @@ void moves_describe(const struct map *map, struct buf *out)
     if (map->is_founding) {
         buf_append_text(out, "clients wait until the founders have spread the votes");
         gap = "; ";
+    } else if (map->epoch > 0 && founding_awaits_profiles(map)) {
+        buf_append_text(out, "moves wait until all founders have said where they are");
+        gap = "; ";
     }
     for (uint32_t n = 1; n <= map->node_count; n++) {
         const struct map_node *node = map_node(map, n);
