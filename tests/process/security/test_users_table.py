@@ -31,7 +31,8 @@ SPOILED = {"shutdown", "config set requirepass other"}
 FAILING = set(
     """acl|load acl|save auth client|caching config|rewrite discard dougong|drain dougong|remove
     exec fence fencemin function|kill function|restore latency|graph object|freq object|idletime
-    script|kill dougong|split dougong|pull dougong|load dougong|fill dougong|znodes""".split()
+    script|kill dougong|split dougong|pull dougong|load dougong|fill dougong|znodes dougong|copies
+    dougong|recover""".split()
 )
 REFUSALS = {
     "command": r"NOPERM .*(run the '.*' command|execute the command)|ERR The user .* run this command",

@@ -10,7 +10,7 @@
 #define REPLY_BYTES_MAX 4096u
 
 #define HELP                                                                                       \
-    "*54\r\n"                                                                                      \
+    "*57\r\n"                                                                                      \
     "+DOUGONG <subcommand> [<arg> [value] [opt] ...]. Subcommands are:\r\n"                        \
     "+STATUS\r\n"                                                                                  \
     "+    Return who this node is, and whether the cluster is healthy.\r\n"                        \
@@ -44,10 +44,13 @@
     "+    Drain the node, and then take it out of the cluster for good.\r\n"                       \
     "+COPIES 3|5\r\n"                                                                              \
     "+    Give each group so many voters. With five, any two nodes may fail.\r\n"                  \
+    "+RECOVER [AUTH <user> <password>] CHECK|ACCEPT-LOSS <nodes> <lock-delay> <token-floor>\r\n"   \
+    "+    Take the next step of `dougong recover`, or only say what it may lose.\r\n"              \
     "+SPLIT [<group>]\r\n"                                                                         \
     "+    Plan to give half of the group, or of the largest one, to a new group.\r\n"              \
-    "+BACKUP BEGIN|END|DONE <id>\r\n"                                                              \
+    "+BACKUP BEGIN|PROBE|END|DONE <id>\r\n"                                                        \
     "+CUT <id>\r\n"                                                                                \
+    "+PARTIALCUT <id> <lost-groups>\r\n"                                                           \
     "+PULL <request>\r\n"                                                                          \
     "+    Freeze all groups at one moment, and read them, for `dougong backup`.\r\n"               \
     "+LOAD BEGIN|END|ABORT <id>\r\n"                                                               \

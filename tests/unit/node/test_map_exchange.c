@@ -11,7 +11,7 @@
 
 #define SAY(w, text) say(w, bytes_of(text, sizeof(text) - 1))
 #define GUEST_ID "07000000000000000000000000000000"
-#define JOIN "\x10\x04\x00" GUEST_ID " 1 b:1 - - -"
+#define JOIN "\x10\x04\x00" GUEST_ID " 1 b:1 b:2 - -"
 
 struct world {
     struct fake_net net;

@@ -192,9 +192,10 @@ TEST(a_partial_cut_names_stranded_keys_and_leaves_them_locked)
         CHECK(!asks[i].is_done);
     }
     check_order(&w, RELEASE, CUT, 0, TXN_STATE_YES);
+    check_reply(&asks[COUNT_OF(held) - 1], OK);
     world_stop(&w);
-    for (size_t i = 0; i < COUNT_OF(held); i++) {
-        buf_deinit(&asks[i].reply);
+    for (size_t i = 0; i + 1 < COUNT_OF(held); i++) {
+        forget(&asks[i]);
     }
 }
 

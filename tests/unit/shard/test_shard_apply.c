@@ -328,7 +328,8 @@ TEST(rows_of_internal_commands_and_their_handlers_match)
         const struct command *command = command_by_id(id);
         bool is_internal = command->handler == NULL;
         bool is_queued = id == COMMAND_ID_SCRIPTRUN || id == COMMAND_ID_LOCKREAD;
-        bool needs_shard = id == COMMAND_ID_CUT || id == COMMAND_ID_FILL || id == COMMAND_ID_ZNODES;
+        bool needs_shard =
+            COMMAND_ID_IS_CUT(id) || id == COMMAND_ID_FILL || id == COMMAND_ID_ZNODES;
         CHECK((command->argument != ARGUMENT_NONE) == is_internal);
         CHECK((shard_handlers[id].run != NULL) == ((is_internal && !is_queued) || needs_shard));
         if (is_internal && command_has_trait(command, TRAIT_QUEUES | TRAIT_NEEDS_FREE_KEYS)) {
