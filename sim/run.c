@@ -505,13 +505,14 @@ static void heal(struct run *r)
     expect(r, are_lock_clients_gone, LEASES_PATIENCE_US, "a lease outlives its client");
 }
 
-static void check_open_conns(struct run *r)
+static bool are_conns_closed(const struct run *r)
 {
-    for (unsigned i = 0; is_running(r) && i < r->plan.nodes; i++) {
+    for (unsigned i = 0; i < r->plan.nodes; i++) {
         if (r->nodes[i].is_up && sim_env_open_conns(&r->nodes[i]) > 0) {
-            world_fail(&r->world, "connections stay open after their clients left");
+            return false;
         }
     }
+    return true;
 }
 
 static void read_all(struct run *r, unsigned node, const char *what)
@@ -525,7 +526,8 @@ static void read_all(struct run *r, unsigned node, const char *what)
     expect(r, are_waiters_idle, ANSWER_PATIENCE_US, "the awaited keys cannot be read");
     expect(r, are_streams_idle, OPERATIONS_PATIENCE_US, "the streams cannot be read");
     run_for(r, r->plan.kind > PLAN_WAITERS ? CLOSE_US : SECOND_US);
-    check_open_conns(r);
+    /* A node that dials a seed at its port for clients may have hung up just now. */
+    expect(r, are_conns_closed, CLOSE_US, "connections stay open after their clients left");
 }
 
 /* Reads all keys through every node. This long after healing, any election is a failure. */

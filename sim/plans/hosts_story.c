@@ -148,9 +148,11 @@ static void expect_write(struct story *s, uint32_t group)
     }
 }
 
+/* Without a map, a founder may have failed before any level, and scripts wait for one. */
 static void expect_writes(struct story *s)
 {
-    for (uint32_t g = 0; g <= s->run->watch.slots.group_count; g++) {
+    uint32_t first = s->run->watch.roster.map->epoch > 0 ? 0 : 1;
+    for (uint32_t g = first; g <= s->run->watch.slots.group_count; g++) {
         expect_write(s, g);
     }
 }
