@@ -296,24 +296,12 @@ static const struct {
     const char *name;
     int (*run)(struct command_line *line);
 } verbs[] = {
-    {"server", serve},
-    {"init", init_run},
-    {"rebuild", rebuild_run},
-    {"rescue", rescue_run},
-    {"cert", cert_run},
-    {"doctor", doctor_run},
-    {"export", export_run},
-    {"import", import_run},
-    {"local", local_run},
-    {"lock", lock_run},
-    {"restore", restore_run},
-    {"ring", ring_run},
-    {"split", split_run},
-    {"recover", recover_run},
-    {"prefer", prefer_run},
-    {"copies", copies_run},
-    {"backup", backup_run},
-    {"drain", order_run},
+    {"server", serve},      {"init", init_run},       {"rebuild", rebuild_run},
+    {"rescue", rescue_run}, {"cert", cert_run},       {"doctor", doctor_run},
+    {"export", export_run}, {"import", import_run},   {"local", local_run},
+    {"lock", lock_run},     {"restore", restore_run}, {"ring", ring_run},
+    {"split", split_run},   {"recover", recover_run}, {"prefer", prefer_run},
+    {"copies", copies_run}, {"backup", backup_run},   {"drain", order_run},
     {"remove", order_run},
 };
 
