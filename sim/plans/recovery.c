@@ -42,9 +42,22 @@ void plan_pick_recovery(struct plan *plan, struct prng *p)
     o->store_write_back_rows += 16;
 }
 
+/* Lost nodes that are only cut off may go on making maps, so a recovery must leave them room. */
+static void check_epoch(struct loss *v, const struct map *map)
+{
+    if (map->recovered > v->recovered && map->recovered < v->epoch + MAP_RECOVERY_EPOCHS / 2) {
+        world_fail(&v->r->world, "lost nodes may use epoch %u too", (unsigned)map->recovered);
+    }
+    v->epoch = MAX(v->epoch, map->epoch);
+    v->recovered = MAX(v->recovered, map->recovered);
+}
+
 static void on_turned(void *owner, struct sim_env *e)
 {
     struct loss *v = owner;
+    if (node_group_count(e->node) > 0) {
+        check_epoch(v, node_map(e->node));
+    }
     for (uint32_t g = 0; g < node_group_count(e->node); g++) {
         struct node_group group = group_at(e, g);
         if (!group.is_leader) {

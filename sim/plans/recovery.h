@@ -54,6 +54,8 @@ struct loss {
     bool has_users;
     uint64_t metadata_safe_ms;
     uint64_t safe_ms[SLOT_COUNT]; /* as announced; UINT64_MAX if nothing may be lost */
+    uint32_t epoch;               /* These two are the highest that any node's map has had. */
+    uint32_t recovered;
     uint64_t leader_terms[SIM_GROUPS_MAX];
     unsigned leaders[SIM_GROUPS_MAX];
     struct loss_client clients[CLIENTS];
