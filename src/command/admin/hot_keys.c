@@ -78,6 +78,30 @@ static int compare_names(const void *left, const void *right)
     return order;
 }
 
+/* Most sampled keys are new. Without a branch, the compiler compares several places at once. */
+static bool has_checksum(const struct hot_keys *h, uint32_t checksum)
+{
+    uint32_t count = 0;
+    for (size_t i = 0; i < HOT_KEYS_PLACES; i++) {
+        count += h->checksums[i] == checksum ? 1 : 0;
+    }
+    return count > 0;
+}
+
+static size_t lowest_place(const struct hot_keys *h)
+{
+    const uint64_t *lowest = h->ranks;
+    uint64_t rank = *lowest;
+#pragma GCC unroll 16
+    for (const uint64_t *at = h->ranks; at < h->ranks + HOT_KEYS_PLACES; at++) {
+        if (*at < rank) {
+            lowest = at;
+            rank = *at;
+        }
+    }
+    return (size_t)(lowest - h->ranks);
+}
+
 /* Returns the key's place. A new key gets the one with the lowest rank, and keeps that rank. */
 static size_t place_of(struct hot_keys *h, uint8_t database, struct bytes key)
 {
@@ -87,14 +111,14 @@ static size_t place_of(struct hot_keys *h, uint8_t database, struct bytes key)
         .checksum = crc32c(0, key.data, key.size),
         .database = database,
     };
-    size_t lowest = 0;
-    for (size_t i = 0; i < HOT_KEYS_PLACES; i++) {
+    size_t end = has_checksum(h, name.checksum) ? HOT_KEYS_PLACES : 0;
+    for (size_t i = 0; i < end; i++) {
         if (h->checksums[i] == name.checksum && h->ranks[i] > 0 &&
             compare_names(&h->places[i].key, &name) == 0) {
             return i;
         }
-        lowest = h->ranks[i] < h->ranks[lowest] ? i : lowest;
     }
+    size_t lowest = lowest_place(h);
     struct hot_keys_place *place = &h->places[lowest];
     if (key.size > 0) {
         memcpy(place->start, key.data, name.start.size);
