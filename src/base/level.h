@@ -96,6 +96,10 @@ enum level {
     LEVEL_LINKS = 21,
     /* Commands about connections reach all nodes. Groups may have five voters, and be recovered. */
     LEVEL_HOSTS = 22,
+    LEVEL_SENTINEL_PORTS = 22, /* Nodes tell each other the ports that are only Sentinels. */
+    LEVEL_SERVER_NAME = 22,    /* Scripts may say `server` for `redis`. */
+    LEVEL_FIELD_COUNTS = 22,   /* Hashes with fields that expire are counted. */
+    LEVEL_REFUSALS = 22,       /* Health reports count what made clients fail. */
     LEVEL_NEWEST = LEVEL_HOSTS,
 };
 
