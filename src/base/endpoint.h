@@ -10,6 +10,8 @@ enum endpoint {
     ENDPOINT_TLS,
     ENDPOINT_CLUSTER, /* for clients in Cluster mode */
     ENDPOINT_CLUSTER_TLS,
+    ENDPOINT_SENTINEL, /* is only a Sentinel; from LEVEL_SENTINEL_PORTS on */
+    ENDPOINT_SENTINEL_TLS,
     ENDPOINT_COUNT
 };
 

@@ -543,6 +543,14 @@
 #define LIMIT_MASTER_NAMES 16u
 /* Limits the name of a master in Sentinel mode. */
 #define LIMIT_MASTER_NAME_BYTES 255u
+/* Limits a command on the Sentinel port. */
+#define LIMIT_SENTINEL_COMMAND_BYTES (4u * KIB)
+/* Limits the subscriptions of a connection to the Sentinel port. */
+#define LIMIT_SENTINEL_SUBSCRIPTIONS 64u
+/* Limits a channel or a pattern on the Sentinel port. */
+#define LIMIT_SENTINEL_CHANNEL_BYTES 128u
+/* Limits the buffers of the Sentinel port. Beyond it, connections with large ones are closed. */
+#define LIMIT_SENTINEL_BUFFER_BYTES (16u * MIB)
 /* Limits the files of a configuration, counting each `include`. */
 #define LIMIT_CONFIG_FILES 16u
 /* Limits each file of a configuration. */

@@ -330,6 +330,7 @@ struct command {
     bool sets_context;       /* If it failed, the commands behind it would mean something else. */
     bool ignores_pause;      /* An operator needs it to log in or to end a pause (SERVER-8). */
     bool serves_subscribers; /* A connection that only listens may send it. */
+    bool is_of_sentinel;     /* The port that is only a Sentinel has it. */
     bool runs_on_any_node;   /* It is LOCAL, but needs no connection, so a script may call it. */
     bool only_asks_nodes;    /* It is prepared from the nodes' memory, without any group. */
     const char *since;

@@ -41,6 +41,7 @@ struct node_config {
     /* Joins cause splits after this time, and space or load after 30 times as long. */
     uint32_t split_after_ms;
     uint32_t max_clients;
+    uint32_t sentinel_max_clients;
     uint32_t zookeeper_timeout_min_ms;
     uint32_t zookeeper_timeout_max_ms;
     bool is_auto_join; /* A new directory founds only if all of `cluster` are new, else it joins. */

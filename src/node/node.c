@@ -251,7 +251,9 @@ static void init_endpoints(struct node *node)
     const char *const *bound[ENDPOINT_COUNT] = {&o->listen,
                                                 o->listen_tls,
                                                 o->listen_cluster,
-                                                o->listen_cluster_tls};
+                                                o->listen_cluster_tls,
+                                                o->listen_sentinel,
+                                                o->listen_sentinel_tls};
     for (unsigned k = 0; k < ENDPOINT_COUNT; k++) {
         char address[ADDRESS_BYTES];
         if (bound[k] == NULL || bound[k][0] == NULL) {

@@ -88,7 +88,11 @@ struct node_options {
     const char *const *listen_cluster_tls;
     const char *const *listen_zookeeper; /* likewise, for ZooKeeper's clients */
     const char *const *listen_zookeeper_tls;
-    const char *const *listen_peers; /* likewise; they are bound instead of peer_listen */
+    const char *const *listen_sentinel; /* likewise, for the port that is only a Sentinel */
+    const char *const *listen_sentinel_tls;
+    uint32_t sentinel_files;          /* set aside for each of its addresses; 0: none are */
+    const char *sentinel_requirepass; /* may be NULL or empty */
+    const char *const *listen_peers;  /* likewise; they are bound instead of peer_listen */
     /* node_start lets the owner open its own ports, once DIR is locked. It may be NULL. */
     enum status (*open_ports)(void *ctx, struct node *node, struct tls *tls, struct error *error);
     void *open_ports_ctx;

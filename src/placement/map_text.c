@@ -70,14 +70,29 @@ void map_profile_print(const struct map_profile *profile, struct buf *out)
     }
 }
 
-static void print_endpoints(const struct map_endpoints *endpoints, struct buf *out)
+/* Earlier levels know only the first of these lines. */
+static const struct endpoint_line {
+    const char *word;
+    enum endpoint first;
+    enum endpoint last;
+} endpoint_lines[] = {
+    {"endpoints", ENDPOINT_TLS, ENDPOINT_CLUSTER_TLS},
+    {"sentinel", ENDPOINT_SENTINEL, ENDPOINT_SENTINEL_TLS},
+};
+
+static void print_endpoints(const struct map_endpoints *endpoints,
+                            const struct endpoint_line *line,
+                            struct buf *out)
 {
-    static const struct map_endpoints none;
-    if (memcmp(endpoints, &none, sizeof none) == 0) {
+    bool has_any = false;
+    for (size_t i = line->first - 1; i < line->last; i++) {
+        has_any = has_any || endpoints->at[i][0] != '\0';
+    }
+    if (!has_any) {
         return;
     }
-    buf_append_text(out, "endpoints");
-    for (size_t i = 0; i < COUNT_OF(endpoints->at); i++) {
+    buf_append_text(out, line->word);
+    for (size_t i = line->first - 1; i < line->last; i++) {
         words_print(endpoints->at[i][0] != '\0' ? endpoints->at[i] : NO_WORD, out);
     }
     buf_append_text(out, "\n");
@@ -96,7 +111,9 @@ static void print_node(const struct map *map, uint32_t number, struct buf *out)
                    (int)node->splitting * FLAG_SPLITTING | (int)node->copies_option * FLAG_COPIES);
     map_profile_print(&node->profile, out);
     buf_append_text(out, "\n");
-    print_endpoints(&node->endpoints, out);
+    for (size_t k = 0; k < COUNT_OF(endpoint_lines); k++) {
+        print_endpoints(&node->endpoints, &endpoint_lines[k], out);
+    }
 }
 
 static void print_group(const struct map *map, uint32_t number, struct buf *out)
@@ -193,8 +210,10 @@ static void take_profile(struct bytes *rest, struct map_profile *out)
 
 static void take_endpoints(struct bytes *rest, struct map_endpoints *out)
 {
-    if (words_take_if(rest, "endpoints")) {
-        for (size_t i = 0; i < COUNT_OF(out->at); i++) {
+    for (size_t k = 0; k < COUNT_OF(endpoint_lines); k++) {
+        const struct endpoint_line *line = &endpoint_lines[k];
+        bool is_there = words_take_if(rest, line->word);
+        for (size_t i = line->first - 1; is_there && i < line->last; i++) {
             set_word(out->at[i], words_take(rest));
         }
     }

@@ -14,8 +14,8 @@ struct gate_limits {
 };
 
 /*
- * Clients leave one worker free, so that a flood of them cannot keep nodes apart (TLS-3). HTTP has
- * one step at a time, and so delays a node by no more than that.
+ * Clients leave one worker free, so that a flood of them cannot keep nodes apart (TLS-3). HTTP and
+ * the Sentinel port have one step at a time, and so delay a node by no more than that.
  */
 static struct gate_limits limits_of(enum tls_port port)
 {
@@ -26,6 +26,7 @@ static struct gate_limits limits_of(enum tls_port port)
                               .working = workers - 1},
         [TLS_PORT_PEERS] = {TLS_PEER_HANDSHAKES_MAX, .working = workers},
         [TLS_PORT_HTTP] = {LIMIT_TLS_HANDSHAKES, .working = 1},
+        [TLS_PORT_SENTINEL] = {LIMIT_TLS_HANDSHAKES, LIMIT_DEFAULT_CONNECTIONS, .working = 1},
     };
     return limits[port];
 }
@@ -241,6 +242,7 @@ void tls_handshake_read(struct tls_conn *c, struct bytes bytes)
             [TLS_PORT_CLIENTS] = TLS_ROLE_SERVE_CLIENT,
             [TLS_PORT_PEERS] = TLS_ROLE_SERVE_PEER,
             [TLS_PORT_HTTP] = TLS_ROLE_SERVE_HTTP,
+            [TLS_PORT_SENTINEL] = TLS_ROLE_SERVE_CLIENT,
         };
         want_step(c, roles[tls_conn_port(c)]);
     }

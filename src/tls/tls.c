@@ -15,6 +15,7 @@ static const char *const port_names[TLS_PORT_COUNT] = {
     [TLS_PORT_CLIENTS] = "clients",
     [TLS_PORT_PEERS] = "peers",
     [TLS_PORT_HTTP] = "http",
+    [TLS_PORT_SENTINEL] = "sentinel",
 };
 
 /* Returns the complaint with this reason, or else one that may be reused, or else NULL. */

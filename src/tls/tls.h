@@ -33,6 +33,7 @@ enum tls_port {
     TLS_PORT_CLIENTS,
     TLS_PORT_PEERS,
     TLS_PORT_HTTP, /* Half of the listener's own_files may be in their handshake. */
+    TLS_PORT_SENTINEL,
     TLS_PORT_COUNT,
 };
 

@@ -88,9 +88,14 @@ static void report_nodes(struct cluster *c)
     if (!map_is_same_profile(&map_node(c->map, self)->profile, &own)) {
         map_node(draft(c), self)->profile = own;
     }
+    struct map_endpoints endpoints = c->endpoints;
+    if (c->level < LEVEL_SENTINEL_PORTS) {
+        memset(endpoints.at[ENDPOINT_SENTINEL - 1], 0, MAP_WORD_BYTES);
+        memset(endpoints.at[ENDPOINT_SENTINEL_TLS - 1], 0, MAP_WORD_BYTES);
+    }
     if (c->level >= LEVEL_ENDPOINTS &&
-        memcmp(&map_node(c->map, self)->endpoints, &c->endpoints, sizeof c->endpoints) != 0) {
-        map_node(draft(c), self)->endpoints = c->endpoints;
+        memcmp(&map_node(c->map, self)->endpoints, &endpoints, sizeof endpoints) != 0) {
+        map_node(draft(c), self)->endpoints = endpoints;
     }
     for (; k->applicant_count > 0; k->applicant_count--) {
         const struct map_profile *profile = &k->applicants[k->applicant_count - 1];

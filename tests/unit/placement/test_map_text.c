@@ -97,6 +97,8 @@ TEST(texts_that_no_node_writes)
         {" z h", "  h"},
         {" z h", " z h\nendpoints - - -"},
         {" z h", " z h\nendpoints a:1 -"},
+        {" z h", " z h\nsentinel - -"},
+        {" z h", " z h\nsentinel a:1"},
         {" z h", " z\x80 h"},
         {"group 1 2 2 0 voter voter 1 9 none voter", "group 1 0"},
         {"group 1 2", "group 1 13"},
@@ -166,7 +168,7 @@ TEST(the_largest_map_fits)
     struct buf text;
     buf_init(&text, 2 * MAP_TEXT_BYTES_MAX);
     map_print(map, &text);
-    CHECK(text.size > (size_t)LIMIT_NODES * 7 * sizeof word && text.size <= MAP_TEXT_BYTES_MAX);
+    CHECK(text.size > (size_t)LIMIT_NODES * 9 * sizeof word && text.size <= MAP_TEXT_BYTES_MAX);
     CHECK(is_valid(buf_bytes(&text)));
     buf_deinit(&text);
     map_destroy(map);
