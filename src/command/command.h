@@ -400,6 +400,8 @@ enum command_role command_container_role(const struct command *command);
 /* Returns the command with this number, or NULL if it is unknown (from a newer build). */
 const struct command *command_by_id(uint16_t id);
 
+/* Writes the error for a command that does not exist. */
+void command_refuse_unknown(const struct bytes *args, size_t arg_count, struct buf *reply);
 /*
  * Finds and checks a client's command before it runs. Writes an error reply and returns NULL for an
  * unknown command or wrong arity (with Redis' texts), and for keys that exceed our limits.

@@ -148,7 +148,7 @@ const struct command *command_by_id(uint16_t id)
 
 /* ---- the checks ------------------------------------------------------------------------------ */
 
-static void unknown_command(const struct bytes *args, size_t arg_count, struct buf *reply)
+void command_refuse_unknown(const struct bytes *args, size_t arg_count, struct buf *reply)
 {
     struct buf shown = buf_empty(4 * KIB);
     for (size_t i = 1; i < arg_count && shown.size < ARGUMENT_SHOWN_BYTES; i++) {
@@ -241,7 +241,7 @@ const struct command *command_resolve(const struct bytes *args, size_t arg_count
 {
     const struct command *c = command_find(args, arg_count);
     if (c == NULL) {
-        unknown_command(args, arg_count, reply);
+        command_refuse_unknown(args, arg_count, reply);
         return NULL;
     }
     if (c->subcommands != NULL && arg_count > 1) {
