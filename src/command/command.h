@@ -49,7 +49,8 @@ enum command_flags {
     COMMAND_LINKED = 1u << 25, /* waits until the gateway is linked to a majority of the nodes */
     /* The command runs only in a transaction or a script, all of which its error undoes. */
     COMMAND_GUARDS = 1u << 26,
-    COMMAND_TIMED = 1u << 27, /* needs cluster time, although it starts on the gateway */
+    COMMAND_TIMED = 1u << 27,         /* needs cluster time, although it starts on the gateway */
+    COMMAND_MAY_REPLICATE = 1u << 28, /* only reads here, but may write in Redis */
 };
 
 /*
@@ -195,8 +196,8 @@ struct command_server {
     void (*doctor)(void *owner, struct command_call *call);
     /* Answers a subcommand of SENTINEL (command/admin/sentinel.h). */
     enum command_result (*sentinel)(void *owner, struct command_call *call);
-    /* Returns true while the cluster lacks LEVEL_REDIS_8. NULL means that it never does. */
-    bool (*is_held_back)(void *owner);
+    /* Returns true while this level awaits an upgrade. NULL means that none ever does. */
+    bool (*lacks_level)(void *owner, unsigned level);
     void *owner;
     const struct command_clients *clients;
     const struct command_admin *admin;
@@ -206,9 +207,15 @@ struct command_server {
     struct acl *acl;
 };
 
+static inline bool command_lacks_level(const struct command_server *server, unsigned level)
+{
+    return server != NULL && server->lacks_level != NULL &&
+           server->lacks_level(server->owner, level);
+}
+
 static inline bool command_is_held_back(const struct command_server *server)
 {
-    return server != NULL && server->is_held_back != NULL && server->is_held_back(server->owner);
+    return command_lacks_level(server, LEVEL_REDIS_8);
 }
 
 /* Counts key lookups as Redis does for INFO's keyspace_hits and keyspace_misses. */

@@ -173,10 +173,10 @@ static enum command_result answer_as_sentinel(void *owner, struct command_call *
     return sentinel_answer(node->sentinel, call);
 }
 
-static bool is_held_back(void *owner)
+static bool lacks_level(void *owner, unsigned level)
 {
     const struct node *node = owner;
-    return cluster_lacks_level(&node->cluster, LEVEL_REDIS_8);
+    return cluster_lacks_level(&node->cluster, level);
 }
 
 static enum map_splitting splitting_of(const struct node_options *o)
@@ -511,7 +511,7 @@ static enum status start_server(struct node *node, struct error *error)
         .health = node_write_checkup,
         .doctor = node_write_diagnosis,
         .sentinel = answer_as_sentinel,
-        .is_held_back = is_held_back,
+        .lacks_level = lacks_level,
         .owner = node,
         .admin = &node->admin,
         .pubsub = node->pubsub,

@@ -174,26 +174,36 @@ static void forget_compiled(lua_State *L)
     running->interpreter->compiled_bytes = 0;
 }
 
+/* Pops a value into the table below it. */
+static void set_both_names(lua_State *L, const char *in_redis, const char *in_valkey)
+{
+    if (!running->interpreter->lacks_valkey_names) {
+        lua_pushvalue(L, -1);
+        lua_setfield(L, -3, in_valkey);
+    }
+    lua_setfield(L, -2, in_redis);
+}
+
 static int create_globals(lua_State *L)
 {
     open_libraries(L);
 
     push_copy_of_globals(L);
     redis_api_push(L, REDIS_API_FUNCTION);
-    lua_setfield(L, -2, "redis");
+    set_both_names(L, "redis", "server");
     keep_as_globals(L, KEPT_FUNCTION_GLOBALS);
 
     lua_pushvalue(L, LUA_GLOBALSINDEX);
     redis_api_push(L, REDIS_API_SCRIPT);
-    lua_setfield(L, -2, "redis");
+    set_both_names(L, "redis", "server");
     lua_pushcfunction(L, redis_api_describe_error);
-    lua_setfield(L, -2, "__redis__err__handler");
+    set_both_names(L, "__redis__err__handler", "__server__err__handler");
     keep_as_globals(L, KEPT_SCRIPT_GLOBALS);
 
     lua_newtable(L);
     redis_api_push(L, REDIS_API_LOADING);
     refuse_unknown_names(L);
-    lua_setfield(L, -2, "redis");
+    set_both_names(L, "redis", "server");
     keep_as_globals(L, KEPT_LOADING_GLOBALS);
 
     lua_newtable(L);
@@ -207,6 +217,7 @@ void interpreter_open(struct interpreter *in)
     lua_State *L = lua_newstate(vm_allocate, in);
     ensure(L != NULL);
     in->is_held_back = running->host->is_held_back;
+    in->lacks_valkey_names = running->host->lacks_valkey_names;
     lua_gc(L, LUA_GCSTOP, 0);
     int status = lua_cpcall(L, create_globals, NULL);
     ensure(status == 0);

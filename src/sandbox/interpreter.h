@@ -25,7 +25,9 @@ struct interpreter {
     size_t collect_at; /* Garbage is collected when heap.used exceeds this. */
     size_t compiled_bytes;
     int references[KEPT_COUNT];
-    bool is_held_back; /* as the host was for which its globals were made */
+    /* These two are those of the host for which its globals were made. */
+    bool is_held_back;
+    bool lacks_valkey_names;
     /* These are not on the C stack, because a run may be left at any point. */
     struct buf call_args;
     struct buf call_reply;

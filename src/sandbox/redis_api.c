@@ -22,6 +22,9 @@
 #define RUNNING (REDIS_API_SCRIPT | REDIS_API_FUNCTION)
 #define ALL (RUNNING | REDIS_API_LOADING)
 
+/* Scripts choose their commands by this. Later series of Valkey have some that are absent here. */
+static const struct redis_version valkey_version = {"7.2.5", 0x070205};
+
 static int return_error(lua_State *L, const char *text)
 {
     lua_createtable(L, 0, 1);
@@ -287,6 +290,14 @@ void redis_api_push(lua_State *L, enum redis_api_user user)
     lua_setfield(L, -2, "REDIS_VERSION_NUM");
     lua_pushstring(L, version.text);
     lua_setfield(L, -2, "REDIS_VERSION");
+    if (!running->interpreter->lacks_valkey_names) {
+        lua_pushliteral(L, "valkey");
+        lua_setfield(L, -2, "SERVER_NAME");
+        lua_pushinteger(L, valkey_version.number);
+        lua_setfield(L, -2, "VALKEY_VERSION_NUM");
+        lua_pushstring(L, valkey_version.text);
+        lua_setfield(L, -2, "VALKEY_VERSION");
+    }
 }
 
 /* Pushes the text for the error value at index 1. */

@@ -167,12 +167,13 @@ static void drop_interpreter(struct run *r)
     interpreter_destroy(r->interpreter);
 }
 
-/* The version of Redis is sealed into the globals, so an upgrade outdates the idle interpreters. */
+/* Versions and names are sealed into the globals, so an upgrade outdates the idle interpreters. */
 static struct interpreter *take_interpreter(struct sandbox *s, const struct sandbox_host *host)
 {
     while (s->idle_count > 0) {
         struct interpreter *in = s->idle[--s->idle_count];
-        if (in->is_held_back == host->is_held_back) {
+        if (in->is_held_back == host->is_held_back &&
+            in->lacks_valkey_names == host->lacks_valkey_names) {
             return in;
         }
         interpreter_destroy(in);

@@ -55,6 +55,8 @@ struct sandbox_host {
     /* Answers os.clock, in microseconds from any start. If it is NULL, time stands still. */
     uint64_t (*now_us)(struct sandbox_host *host);
     bool is_held_back; /* chooses redis.REDIS_VERSION (base/redis_version.h) */
+    /* Beside older builds, a text that says `server` would work under some leaders only. */
+    bool lacks_valkey_names;
 };
 
 enum sandbox_result {

@@ -149,9 +149,11 @@ TEST(only_the_globals_of_redis_exist)
     CHECK_TEXT(
         eval("local t = {} for name in pairs(_G) do t[#t + 1] = name end table.sort(t)"
              "return {ok = table.concat(t, ' ')}"),
-        "+ARGV KEYS _G _VERSION __redis__err__handler assert bit cjson cmsgpack "
+        "+ARGV KEYS _G _VERSION __redis__err__handler __server__err__handler assert bit cjson "
+        "cmsgpack "
         "collectgarbage coroutine error gcinfo getmetatable ipairs load loadstring math next "
-        "os pairs pcall rawequal rawget rawset redis select setmetatable string struct table "
+        "os pairs pcall rawequal rawget rawset redis select server setmetatable string struct "
+        "table "
         "tonumber tostring type unpack xpcall\r\n");
 }
 
@@ -257,4 +259,17 @@ TEST(the_version_follows_an_upgrade)
     CHECK_TEXT(fake_run(h, "return redis.REDIS_VERSION"), "$6\r\n7.0.15\r\n");
     h->host.is_held_back = false;
     CHECK_TEXT(fake_run(h, "return redis.REDIS_VERSION"), "$5\r\n7.4.7\r\n");
+}
+
+TEST(the_names_of_valkey_come_with_an_upgrade)
+{
+    const char *has_names = "return {rawget(_G, 'server') == redis, redis.SERVER_NAME}";
+    struct fake_host *h = shared_host();
+    h->host.lacks_valkey_names = true;
+    CHECK_TEXT(fake_run(h, has_names), "*1\r\n$-1\r\n");
+    h->host.lacks_valkey_names = false;
+    CHECK_TEXT(fake_run(h, has_names), "*2\r\n:1\r\n$6\r\nvalkey\r\n");
+    CHECK_TEXT(fake_run(h, "return server.VALKEY_VERSION .. ' ' .. server.VALKEY_VERSION_NUM"),
+               "$12\r\n7.2.5 459269\r\n");
+    CHECK_TEXT(fake_run(h, "return (pcall(function() server.call = 1 end))"), "$-1\r\n");
 }
