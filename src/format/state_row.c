@@ -7,6 +7,9 @@
 #define STATE_ROW_VERSION 3u /* format version above it; the level determines the fields */
 #define STATE_ROW_BYTES 48u  /* followed by per-level fields, databases, configuration */
 
+/* This is added to the number of a database whose tallies follow. Without them it has none yet. */
+#define HAS_TALLIES 0x100u
+
 /* ---- bands ----------------------------------------------------------------------------------- */
 
 _Static_assert(BAND_COUNT == 64, "a mask has one bit for each band");
@@ -88,6 +91,45 @@ static bool decode_sizes(struct decoder *in, struct database *d)
     return d->uncounted <= d->keys && d->counted_to >> 32 < SLOT_COUNT;
 }
 
+static bool is_empty(const struct expiry_tally *t)
+{
+    return t->keys == 0 && t->hashes == 0;
+}
+
+static bool has_tallies(const struct database *d, unsigned level)
+{
+    return level >= LEVEL_FIELD_COUNTS && d->expiring > 0 && d->untallied < DATABASE_PLACES;
+}
+
+static void append_tallies(struct buf *out, const struct database *d)
+{
+    uint64_t mask = 0;
+    for (unsigned i = 0; i < BAND_COUNT; i++) {
+        mask |= is_empty(&d->bands[i].tally) ? 0 : UINT64_C(1) << i;
+    }
+    buf_append_u64(out, d->untallied);
+    buf_append_u64(out, mask);
+    for (; mask != 0; mask &= mask - 1) {
+        const struct expiry_tally *t = &d->bands[__builtin_ctzll(mask)].tally;
+        buf_append_u64(out, t->keys);
+        buf_append_u64(out, t->seconds);
+        buf_append_u64(out, t->hashes);
+    }
+}
+
+static void decode_tallies(struct decoder *in, struct database *d, unsigned level)
+{
+    d->untallied = decode_u64(in);
+    decoder_require(in, has_tallies(d, level));
+    for (uint64_t mask = decode_u64(in); mask != 0; mask &= mask - 1) {
+        struct expiry_tally *t = &d->bands[__builtin_ctzll(mask)].tally;
+        t->keys = decode_u64(in);
+        t->seconds = decode_u64(in);
+        t->hashes = decode_u64(in);
+        decoder_require(in, !is_empty(t));
+    }
+}
+
 /* ---- databases ------------------------------------------------------------------------------- */
 
 /* A database that is still in its initial state is not stored. */
@@ -106,7 +148,7 @@ static uint8_t append_databases(struct buf *out, const struct database *database
         if (is_untouched(d)) {
             continue;
         }
-        buf_append_u32(out, i);
+        buf_append_u32(out, i | (has_tallies(d, level) ? HAS_TALLIES : 0));
         buf_append_u32(out, d->epoch);
         buf_append_u64(out, d->keys);
         buf_append_u64(out, d->expiring);
@@ -125,6 +167,9 @@ static uint8_t append_databases(struct buf *out, const struct database *database
         if (level >= LEVEL_SPLITS) {
             append_sizes(out, d);
         }
+        if (has_tallies(d, level)) {
+            append_tallies(out, d);
+        }
         count++;
     }
     return count;
@@ -136,7 +181,8 @@ static bool decode_databases(struct decoder *in, uint8_t count, struct state_row
     uint32_t next = 0;
     for (uint8_t i = 0; i < count; i++) {
         uint64_t mask = 0;
-        uint32_t number = decode_u32(in);
+        uint32_t head = decode_u32(in);
+        uint32_t number = head & ~HAS_TALLIES;
         struct database d = {.epoch = decode_u32(in)};
         d.keys = decode_u64(in);
         d.uncounted = d.keys;
@@ -154,6 +200,11 @@ static bool decode_databases(struct decoder *in, uint8_t count, struct state_row
             !decode_bands(in, mask, &d) || (d.epoch == 0 && d.flushed_at > 0) ||
             d.chore_first > d.chore_end || (row->level >= LEVEL_SPLITS && !decode_sizes(in, &d))) {
             return false;
+        }
+        if ((head & HAS_TALLIES) != 0) {
+            decode_tallies(in, &d, row->level);
+        } else if (d.expiring > 0) {
+            d.untallied = DATABASE_PLACES;
         }
         row->databases[number] = d;
         next = number + 1;

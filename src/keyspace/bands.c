@@ -152,6 +152,27 @@ static void reduce_uncounted(struct database *d, uint64_t keys)
     }
 }
 
+static void tally(struct view_local *v,
+                  uint64_t place,
+                  const struct object *old,
+                  const struct object *new)
+{
+    struct database *d = local_database(v);
+    struct expiry_tally *sum = &d->bands[place_slot(place) / BAND_SLOTS].tally;
+    if (!v->execution.has_tallies) {
+        d->untallied = DATABASE_PLACES;
+    }
+    if (old != NULL && database_tallies(d, place)) {
+        expiry_tally_add(sum, expiry_tally_of(old), -1);
+    }
+    if (new != NULL && database_tallies(d, place)) {
+        expiry_tally_add(sum, expiry_tally_of(new), 1);
+    }
+    if (d->expiring == 0) {
+        d->untallied = 0;
+    }
+}
+
 void bands_change(struct view_local *v,
                   struct bytes key,
                   const struct object *old,
@@ -162,9 +183,12 @@ void bands_change(struct view_local *v,
     unsigned band = v->execution.has_pages ? database_band(d, place) : BAND_NONE;
     struct expiry_point was = {.ms = old != NULL ? object_due_ms(old) : 0, .place = place};
     struct expiry_point is = {.ms = new != NULL ? object_due_ms(new) : 0, .place = place};
-    if (was.ms != is.ms) {
-        index_remove(v, band, was, key);
-        index_add(v, band, is, key);
+    if ((was.ms | is.ms) != 0) {
+        if (was.ms != is.ms) {
+            index_remove(v, band, was, key);
+            index_add(v, band, is, key);
+        }
+        tally(v, place, old, new);
     }
     if (old == NULL) {
         add_key(d, band);
@@ -186,6 +210,7 @@ struct old_key {
     struct blob *name;
     uint64_t place;
     uint64_t expires_ms;
+    struct expiry_tally tally;
     /* Only a round that counts has the rest. */
     struct blob *row;
     struct object object; /* borrows from `row` */
@@ -198,6 +223,21 @@ struct round {
     size_t count;
 };
 
+uint64_t bands_next_place(const struct database *d)
+{
+    if (!database_is_counted(d)) {
+        return database_unsorted(d) > 0 ? d->sorted_to : d->counted_to;
+    }
+    /* Bands without expiries need no visit. This also skips the slots before the group's own. */
+    const uint64_t band_places = DATABASE_PLACES / BAND_COUNT;
+    uint64_t place = DATABASE_PLACES - d->untallied;
+    while (place / band_places + 1 < BAND_COUNT && d->bands[place / band_places].expiring == 0) {
+        place += band_places - place % band_places;
+    }
+    return place;
+}
+
+/* Only a round that tallies does not know how many keys are left, and may get NOT_FOUND. */
 static enum status await_row(struct view_local *v, struct buf *key, struct object *out_head)
 {
     enum status status = STATUS_OK;
@@ -206,7 +246,7 @@ static enum status await_row(struct view_local *v, struct buf *key, struct objec
         bool is_deleted = false;
         status = local_next_row(v, &left, key, out_head, &is_deleted);
     } while (status == STATUS_NOT_CACHED && view_pause(&v->base));
-    if (status == STATUS_NOT_FOUND) {
+    if (status == STATUS_NOT_FOUND && !database_is_counted(local_database(v))) {
         v->damage = STATUS_CORRUPT; /* The counter says that there are more keys. */
         return STATUS_NOT_CACHED;
     }
@@ -246,6 +286,7 @@ static enum status collect(struct view_local *v, uint32_t count, uint64_t left, 
             .name = blob_copy(buf_bytes(&key)),
             .place = place,
             .expires_ms = object_due_ms(&head),
+            .tally = expiry_tally_of(&head),
         };
         buf_append(out, &found, sizeof found);
         bytes += key.size + sizeof head.expires_ms;
@@ -337,6 +378,20 @@ static void count_round(struct view_local *v, struct round r)
     reduce_uncounted(d, r.count);
 }
 
+static void tally_round(struct view_local *v, struct round r, bool is_last)
+{
+    struct database *d = local_database(v);
+    for (size_t i = 0; i < r.count; i++) {
+        reached("keyspace: a key of an earlier level is tallied");
+        expiry_tally_add(&d->bands[database_band(d, r.keys[i].place)].tally, r.keys[i].tally, 1);
+        d->untallied = DATABASE_PLACES - (r.keys[i].place + 1);
+        v->execution.work += WORK_SEEK;
+    }
+    if (is_last) {
+        d->untallied = 0;
+    }
+}
+
 enum status bands_run(struct view_local *v, uint32_t count)
 {
     const struct database *d = local_database(v);
@@ -344,13 +399,17 @@ enum status bands_run(struct view_local *v, uint32_t count)
     uint64_t left = is_counting ? d->uncounted : database_unsorted(d);
     struct buf keys = buf_empty(BUF_UNBOUNDED);
     ensure(count > 0);
-    if (left == 0) {
+    bool is_tallying = left == 0 && v->execution.has_tallies && d->untallied > 0;
+    if (left == 0 && !is_tallying) {
         return STATUS_OK;
     }
-    enum status status = collect(v, count, left, &keys);
+    enum status status = collect(v, count, is_tallying ? UINT64_MAX : left, &keys);
     const struct round all = {(void *)keys.data, keys.size / sizeof all.keys[0]};
     struct round part = all;
-    if (status == STATUS_OK && !is_counting) {
+    if (is_tallying && (status == STATUS_OK || status == STATUS_NOT_FOUND)) {
+        tally_round(v, all, status == STATUS_NOT_FOUND);
+        status = STATUS_OK;
+    } else if (status == STATUS_OK && !is_counting) {
         sort_round(v, all);
     } else if (status == STATUS_OK && (status = read_round(v, &part)) == STATUS_OK) {
         count_round(v, part);
@@ -374,4 +433,20 @@ struct view_counts bands_count(const struct database *d, uint64_t bands)
         }
     }
     return counts;
+}
+
+struct expiry_tally bands_tally(const struct database *d, uint64_t bands)
+{
+    struct expiry_tally sum = {0};
+    for (unsigned band = 0; d->expiring > 0 && band < BAND_COUNT; band++) {
+        if ((bands >> band & 1u) != 0) {
+            expiry_tally_add(&sum, d->bands[band].tally, 1);
+        }
+    }
+    if (d->untallied > 0) {
+        uint64_t average = sum.keys > 0 ? sum.seconds / sum.keys : 0;
+        sum.keys = bands_count(d, bands).expiring;
+        sum.seconds = average * sum.keys;
+    }
+    return sum;
 }

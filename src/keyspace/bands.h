@@ -3,7 +3,7 @@
  * so that a group can be divided between two bands without visiting its keys. Keys of earlier
  * levels are in BAND_NONE, and entries sort them into their bands in row order (EXP-6). From
  * LEVEL_SPLITS on, a band also counts pages and bytes, and a second pass of the same entries adds
- * those of the earlier keys (SPLIT-19).
+ * those of the earlier keys (SPLIT-19). A third does so for the tallies (EXP-10).
  */
 #ifndef KEYSPACE_BANDS_H
 #define KEYSPACE_BANDS_H
@@ -50,18 +50,17 @@ uint64_t bands_bytes_of(struct bytes key, const struct object *object);
 uint64_t bands_sample(struct pages *p);
 
 /* Returns the place at which the database's next round begins. */
-static inline uint64_t bands_next_place(const struct database *d)
-{
-    return database_unsorted(d) > 0 ? d->sorted_to : d->counted_to;
-}
+uint64_t bands_next_place(const struct database *d);
 
 /*
  * Sorts the next `count` keys of the selected database into their bands or, if all are sorted,
- * counts their pages and bytes. Returns OK, or NOT_CACHED as a handler does.
+ * counts their pages and bytes, or else tallies them. Returns OK, or NOT_CACHED as a handler does.
  */
 MUST_CHECK enum status bands_run(struct view_local *v, uint32_t count);
 
 /* Counts the keys of the bands whose bits are set. Those that are in none yet count in band 0. */
 struct view_counts bands_count(const struct database *d, uint64_t bands);
+/* Sums their tallies. Until those are complete, it estimates from the keys that they have. */
+struct expiry_tally bands_tally(const struct database *d, uint64_t bands);
 
 #endif

@@ -7,12 +7,26 @@
 
 #include "data/row.h"
 
+#define DATABASE_PLACES ((uint64_t)SLOT_COUNT << 32)
+
+/* A tally says for INFO what the expiring keys are. Nothing else depends on it (EXP-10). */
+struct expiry_tally {
+    uint64_t keys;    /* with an expiry of their own */
+    uint64_t seconds; /* the sum of those expiries, since 1970 */
+    uint64_t hashes;  /* with a field that expires */
+};
+
+struct expiry_tally expiry_tally_of(const struct object *object);
+/* Adds `part` to `sum`, or subtracts it if `sign` is -1. */
+void expiry_tally_add(struct expiry_tally *sum, struct expiry_tally part, int sign);
+
 struct band {
     uint64_t keys;
     uint64_t expiring;
     /* These two leave out the uncounted keys. A page counts where its object does. */
     uint64_t pages;
     uint64_t bytes;
+    struct expiry_tally tally; /* Even an unsorted key is tallied in the band of its slot. */
 };
 
 struct database {
@@ -33,6 +47,11 @@ struct database {
      */
     uint64_t uncounted;
     uint64_t counted_to;
+    /*
+     * The tallies lack the keys in so many of the last places. Invariant: this is 0 if `expiring`
+     * is, and otherwise DATABASE_PLACES below LEVEL_FIELD_COUNTS.
+     */
+    uint64_t untallied;
     uint64_t bytes;
     struct band bands[BAND_END]; /* They add up to `keys`, `expiring` and `bytes`. */
 };
@@ -59,6 +78,11 @@ static inline bool database_is_counted(const struct database *d)
 static inline bool database_counts(const struct database *d, uint64_t place)
 {
     return database_is_counted(d) || place < d->counted_to;
+}
+
+static inline bool database_tallies(const struct database *d, uint64_t place)
+{
+    return place < DATABASE_PLACES - d->untallied;
 }
 
 /*

@@ -236,6 +236,10 @@ void hash_settle(struct tree *t)
 void hash_save(struct tree *t)
 {
     if (t->fields.purged > 0) {
+        const struct execution *e = t->pages.view->execution;
+        if (e != NULL && e->expired_fields != NULL) {
+            *e->expired_fields += t->fields.purged;
+        }
         view_tell(t->pages.view, (struct touch){.kind = TOUCH_PURGED, .key = t->pages.key});
     }
     tree_save(t);

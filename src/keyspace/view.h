@@ -33,6 +33,7 @@ struct execution {
     bool has_sizes;      /* At this level, bands and collections count their bytes. */
     bool has_leaf_sizes; /* At this level, a link may have the size of its leaf. */
     bool has_rewinds;    /* At this level, the horizon of a hash may be far ahead of the time. */
+    bool has_tallies;    /* At this level, bands tell their kinds of expiry apart. */
     struct extent_id extent_next; /* id for the next new extent */
     uint64_t work;
     uint64_t work_max; /* The command pauses when `work` passes this. */
@@ -44,10 +45,11 @@ struct execution {
      */
     bool (*pause)(struct execution *e);
     void *owner;
+    uint64_t *expired_fields; /* a counter of INFO, or NULL */
     bool must_pause;
 };
 
-/* Sets the four flags above. All who run one command must agree on them, or their rows differ. */
+/* Sets the five flags above. All who run one command must agree on them, or their rows differ. */
 void execution_set_level(struct execution *e, unsigned level);
 
 struct omap;

@@ -312,6 +312,12 @@ static enum touch_kind touch_of_expired(const struct object *o)
     return is_own ? TOUCH_EXPIRED : TOUCH_EMPTIED;
 }
 
+static void count_expired(struct view_local *v, enum touch_kind kind, const struct object *o)
+{
+    v->stats->keys_expired += kind == TOUCH_EXPIRED ? 1 : 0;
+    v->stats->expired_subkeys += kind == TOUCH_EMPTIED ? o->fields.count : 0;
+}
+
 static enum status local_get(struct view *view, struct bytes key, struct object *out_object)
 {
     struct view_local *v = local_of(view);
@@ -335,7 +341,7 @@ static enum status local_get(struct view *view, struct bytes key, struct object 
             /* All replicas get here with the same entry and time, so all of them delete the key. */
             reached("shard: expired key deleted");
             (*v->operations)++;
-            v->stats->keys_expired += touch_of_expired(&object) == TOUCH_EXPIRED ? 1 : 0;
+            count_expired(v, touch_of_expired(&object), &object);
             delete_row(v, key, &object);
             view_tell(view,
                       (struct touch){touch_of_expired(&object), v->space.database, key, NULL});
@@ -418,7 +424,7 @@ void view_local_evict(struct view_local *v, struct bytes key, const struct objec
     ensure(is_known(v, key));
     reached("evict: a key is evicted");
     v->stats->keys_evicted += kind == TOUCH_EVICTED ? 1 : 0;
-    v->stats->keys_expired += kind == TOUCH_EXPIRED ? 1 : 0;
+    count_expired(v, kind, object);
     ++*v->operations;
     deletions_note_eviction(v->deletions, v->space.database, key, object->version);
     remove_row(v, key, object);

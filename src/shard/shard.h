@@ -472,8 +472,9 @@ uint64_t shard_bytes(const struct shard *s);
 bool shard_is_counted(const struct shard *s);
 /* Returns a database's key counts for INFO, from this replica's possibly stale state. */
 struct view_counts shard_counts(const struct shard *s, uint8_t database);
-/* Does the same for the bands whose bits are set. */
+/* These do the same for the bands whose bits are set. */
 struct view_counts shard_band_counts(const struct shard *s, uint8_t database, uint64_t bands);
+struct expiry_tally shard_tally(const struct shard *s, uint8_t database, uint64_t bands);
 /*
  * Appends the string at `key` from this replica's possibly stale state. Returns NOT_FOUND if the
  * key is absent. After NOT_CACHED a fetch is running, so ask again later.

@@ -570,6 +570,12 @@ struct view_counts shard_band_counts(const struct shard *s, uint8_t database, ui
     return bands_count(&s->state.databases[database], bands);
 }
 
+struct expiry_tally shard_tally(const struct shard *s, uint8_t database, uint64_t bands)
+{
+    ensure(database < LIMIT_DATABASES);
+    return bands_tally(&s->state.databases[database], bands);
+}
+
 enum status shard_peek(struct shard *s, uint8_t database, struct bytes key, struct buf *out_value)
 {
     struct view_local *v = &s->read_view;

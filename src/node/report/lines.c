@@ -85,12 +85,16 @@ void lines_loading_id(const struct readings *r, struct buf *out)
 /* Counts only the groups with a replica here. With one group, that is all or nothing. */
 void lines_keyspace(const struct readings *r, struct buf *out)
 {
+    uint64_t now_ms = env_time_ms(r->node->env);
     for (unsigned database = 0; database < LIMIT_DATABASES; database++) {
-        const struct view_counts *counts =
+        const struct key_readings *k =
             r->topology != NULL ? &r->keys_led[database] : &r->keys_here[database];
-        if (counts->keys > 0) {
-            buf_printf(out, "db%u:keys=%" PRIu64, database, counts->keys);
-            buf_printf(out, ",expires=%" PRIu64 ",avg_ttl=0\r\n", counts->expiring);
+        if (k->counts.keys > 0) {
+            uint64_t average_ms = k->tally.seconds / MAX(k->tally.keys, 1u) * SECOND_MS;
+            buf_printf(out, "db%u:keys=%" PRIu64, database, k->counts.keys);
+            buf_printf(out, ",expires=%" PRIu64, k->tally.keys);
+            buf_printf(out, ",avg_ttl=%" PRIu64, average_ms - MIN(average_ms, now_ms));
+            buf_printf(out, ",subexpiry=%" PRIu64 "\r\n", k->tally.hashes);
         }
     }
 }

@@ -128,15 +128,16 @@ void readings_of_zookeeper(struct readings *r)
     }
 }
 
-static void add_keys(struct view_counts sums[LIMIT_DATABASES],
+static void add_keys(struct key_readings sums[LIMIT_DATABASES],
                      const struct shard *shard,
                      uint64_t bands)
 {
     for (uint8_t database = 0; database < LIMIT_DATABASES; database++) {
         struct view_counts counts = bands == UINT64_MAX ? shard_counts(shard, database)
                                                         : shard_band_counts(shard, database, bands);
-        sums[database].keys += counts.keys;
-        sums[database].expiring += counts.expiring;
+        sums[database].counts.keys += counts.keys;
+        sums[database].counts.expiring += counts.expiring;
+        expiry_tally_add(&sums[database].tally, shard_tally(shard, database, bands), 1);
     }
 }
 

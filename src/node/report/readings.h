@@ -6,8 +6,14 @@
 #define NODE_REPORT_READINGS_H
 
 #include "gateway/watches/watches.h"
+#include "keyspace/database.h"
 #include "node/node_internal.h"
 #include "znode/znode.h"
+
+struct key_readings {
+    struct view_counts counts;
+    struct expiry_tally tally;
+};
 
 /* Set `node` and zero the rest. The functions that walk the groups add to what is there. */
 struct readings {
@@ -45,8 +51,8 @@ struct readings {
         uint64_t sessions;
     } zookeeper;
     struct txn_counts transactions;
-    struct view_counts keys_here[LIMIT_DATABASES];
-    struct view_counts keys_led[LIMIT_DATABASES]; /* or those of its bands (SLOTS-7) */
+    struct key_readings keys_here[LIMIT_DATABASES];
+    struct key_readings keys_led[LIMIT_DATABASES]; /* or those of its bands (SLOTS-7) */
     struct {
         uint32_t leaderless;
         uint64_t oldest_transaction_us;

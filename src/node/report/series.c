@@ -114,8 +114,8 @@ void series_errors(const struct readings *r, struct exposition *e)
 static void write_databases(const struct readings *r, struct exposition *e, bool is_expiring)
 {
     for (unsigned database = 0; database < LIMIT_DATABASES; database++) {
-        const struct view_counts *counts = &r->keys_led[database];
-        if (database == 0 || r->keys_here[database].keys > 0) {
+        const struct view_counts *counts = &r->keys_led[database].counts;
+        if (database == 0 || r->keys_here[database].counts.keys > 0) {
             exposition_label_number(e, "db", database);
             exposition_value(e, is_expiring ? counts->expiring : counts->keys);
         }

@@ -184,6 +184,9 @@ static void count_size(struct audit *a, uint8_t database, struct bytes key, cons
     } else {
         a->uncounted[database]++;
     }
+    if (database_tallies(d, place_of_key(key))) {
+        expiry_tally_add(&band->tally, expiry_tally_of(o), 1);
+    }
 }
 
 static bool check_bands(struct audit *a, const struct omap_item *row)
@@ -370,6 +373,7 @@ uint64_t shard_hash(const struct shard *s)
         }
         hash = mix(mix(mix(mix(hash, d->pages), d->garbage), d->chore_first), d->chore_end);
         hash = mix(mix(mix(hash, d->sorted_to), d->uncounted), d->counted_to);
+        hash = mix(hash, d->untallied);
         if (d->keys > 0) {
             hash = mix_bytes(hash, bytes_of(d->bands, sizeof d->bands));
         }

@@ -2,8 +2,8 @@
  * While a database has chores (keyspace/chores.h), the leader proposes CHORE commands, one entry at
  * a time. Their argument is one byte, which says whether the disks have space to move pages.
  *
- * Sorting the keys of an earlier level into bands, and counting their bytes (keyspace/bands.h), is
- * one more chore. Its command is BAND, whose argument is a number of keys.
+ * Sorting the keys of an earlier level into bands, and counting their bytes and expiries
+ * (keyspace/bands.h), is one more chore. Its command is BAND, whose argument is a number of keys.
  */
 #include "keyspace/chores.h"
 
@@ -29,7 +29,10 @@
 
 static bool needs_band(const struct shard *s, const struct database *d)
 {
-    if (database_is_counted(d) || s->state.level < LEVEL_PAGES) {
+    if (database_is_counted(d)) {
+        return d->untallied > 0 && s->state.level >= LEVEL_FIELD_COUNTS;
+    }
+    if (s->state.level < LEVEL_PAGES) {
         return false;
     }
     return s->state.level >= LEVEL_SPLITS || database_unsorted(d) > 0;
@@ -227,8 +230,9 @@ enum status shard_band_validate(const struct shard *s, struct bytes argument)
 enum status shard_band_apply(struct shard *s, const struct command_call *call)
 {
     struct view_local *v = &s->apply.view;
-    if (v->space.database == DATABASE_BEFORE_MARKS &&
-        database_is_counted(&s->state.databases[DATABASE_BEFORE_MARKS])) {
+    const struct database *before = &s->state.databases[DATABASE_BEFORE_MARKS];
+    if (v->space.database == DATABASE_BEFORE_MARKS && database_is_counted(before) &&
+        !needs_band(s, before)) {
         view_select(&v->base, DATABASE_MARKS);
     }
     if (bands_run(v, get_u32_le(call->args[1].data)) != STATUS_OK) {

@@ -88,8 +88,8 @@ def test_info_counts_keys():
         client.call("SELECT", "3")
         client.call("SET", "other", "v")
         info = fields(client, "keyspace")
-        check_eq(info["db0"], "keys=21,expires=1,avg_ttl=0", "db0")
-        check_eq(info["db3"], "keys=1,expires=0,avg_ttl=0", "db3")
+        check(info["db0"].startswith("keys=21,expires=1,avg_ttl="), info["db0"])
+        check_eq(info["db3"], "keys=1,expires=0,avg_ttl=0,subexpiry=0", "db3")
     server.stop()
 
 

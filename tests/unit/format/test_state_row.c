@@ -171,7 +171,8 @@ TEST(with_pages_and_bands)
         .chore_first = 1,
         .chore_end = 2,
         .sorted_to = 0x090001020304,
-        .bands = {[1] = {3, 1, 0, 0}, [8] = {4, 2, 0, 0}, [BAND_NONE] = {2, 1, 0, 0}},
+        .bands =
+            {[1] = {3, 1, 0, 0, {0}}, [8] = {4, 2, 0, 0, {0}}, [BAND_NONE] = {2, 1, 0, 0, {0}}},
     };
     /* Each pair is an offset in golden_pages and a byte that cannot stand there. */
     static const uint8_t wrong[][2] = {{77, 0x40}, {80, 3}, {88, 0}, {88, 5}, {88, 6}, {96, 3}};
@@ -211,7 +212,7 @@ TEST(with_sizes)
         .pages = 7,
         .uncounted = 2,
         .counted_to = UINT64_C(9) << 32,
-        .bands = {[0] = {3, 0, 5, 200}, [8] = {4, 0, 1, 100}},
+        .bands = {[0] = {3, 0, 5, 200, {0}}, [8] = {4, 0, 1, 100, {0}}},
     };
     struct state_row row = {.base = {.index = 3, .term = 2}, .level = LEVEL_SPLITS};
     struct buf out;
@@ -228,6 +229,30 @@ TEST(with_sizes)
         CHECK_EQ(decode(buf_bytes(&out)), STATUS_CORRUPT);
         memcpy(own, sizes, sizeof sizes);
     }
+    buf_deinit(&out);
+}
+
+TEST(with_tallies)
+{
+    static const uint8_t tallies[40] = {9, [8] = 4, [16] = 1, [24] = 200, [32] = 2};
+    struct state_row row = {.base = {.index = 3, .term = 2}, .level = LEVEL_FIELD_COUNTS};
+    struct database *d = &row.databases[0];
+    struct buf out = buf_empty(KIB);
+    *d = (struct database){.keys = 3, .expiring = 3, .untallied = 9};
+    d->bands[2] = (struct band){.keys = 3, .expiring = 3, .tally = {1, 200, 2}};
+    state_row_encode(&out, &row);
+    uint8_t *own = out.data + out.size - sizeof tallies;
+    CHECK_BYTES(bytes_of(own, sizeof tallies), bytes_of(tallies, sizeof tallies));
+    CHECK_EQ(state_row_decode(buf_bytes(&out), &row), STATUS_OK);
+    CHECK(d->untallied == 9 && d->bands[2].tally.seconds == 200 && d->bands[2].tally.hashes == 2);
+    own[6] = 1; /* There are not so many places. */
+    CHECK_EQ(decode(buf_bytes(&out)), STATUS_CORRUPT);
+
+    row.level--;
+    buf_clear(&out, SIZE_MAX);
+    state_row_encode(&out, &row);
+    CHECK_EQ(state_row_decode(buf_bytes(&out), &row), STATUS_OK);
+    CHECK(d->untallied == DATABASE_PLACES && d->bands[2].tally.hashes == 0);
     buf_deinit(&out);
 }
 

@@ -121,6 +121,59 @@ TEST(keys_change_on_both_sides_of_the_sorted_part)
     finish(&w);
 }
 
+static uint64_t untallied(const struct shard_world *w)
+{
+    return w->shard->state.databases[0].untallied;
+}
+
+TEST(keys_change_on_both_sides_of_the_tallied_part)
+{
+    static const char *const changes[][2] = {
+        {"HSETEX", " PX 90000 FIELDS 1 f v"},
+        {"PEXPIRE", " 95000"},
+        {"HPERSIST", " FIELDS 1 f"},
+        {"DEL", ""},
+    };
+    struct shard_world w;
+    world_start_missing(&w, NULL, ALL);
+    w.shard->options.step_work = WORK_STEP / 128;
+    shard_raise_level(w.shard, LEVEL_FIELD_COUNTS - 1);
+    world_settle(&w);
+    for (unsigned i = 0; i < KEYS; i++) {
+        change(&w, changes[0][0], i, changes[0][1]);
+    }
+    world_push_out(&w);
+    CHECK_EQ(shard_page_counts(w.shard).chores, 0);
+    shard_raise_level(w.shard, LEVEL_FIELD_COUNTS);
+    for (unsigned i = 0; untallied(&w) > DATABASE_PLACES * 2 / 3; i++) {
+        CHECK(i < 1000);
+        tick(&w, 1);
+    }
+    for (unsigned i = 0; i < 10 * COUNT_OF(changes); i++) {
+        change(&w, changes[i % COUNT_OF(changes)][0], i, changes[i % COUNT_OF(changes)][1]);
+        CHECK(shard_audit_bands(w.shard));
+        CHECK(i > 10 || untallied(&w) > 0);
+    }
+    for (unsigned i = 0; untallied(&w) > 0; i++) {
+        CHECK(i < 200);
+        tick(&w, 10);
+    }
+    CHECK_EQ(shard_tally(w.shard, 0, UINT64_MAX).hashes, KEYS - 20);
+    CHECK_EQ(shard_tally(w.shard, 0, UINT64_MAX).keys, 10);
+    replay_and_stop(&w);
+}
+
+TEST(both_halves_of_a_split_go_on_tallying)
+{
+    const uint64_t band_places = DATABASE_PLACES / BAND_COUNT;
+    struct database parent = {.keys = 2, .expiring = 2, .untallied = DATABASE_PLACES - 7};
+    struct database child;
+    parent.bands[0] = parent.bands[40] = (struct band){.keys = 1, .expiring = 1};
+    database_split(&parent, SLOT_COUNT / 2, &child);
+    CHECK_EQ(bands_next_place(&parent), 7);
+    CHECK_EQ(bands_next_place(&child), 40 * band_places);
+}
+
 TEST(sorting_waits_for_space_while_both_parts_expire)
 {
     struct shard_world w;
@@ -452,7 +505,8 @@ TEST(a_split_divides_the_counts)
         .bytes = 700,
         .chore_first = 5,
         .chore_end = 5,
-        .bands = {[1] = {1, 1, 10, 100}, [2] = {2, 2, 20, 200}, [63] = {4, 3, 40, 400}},
+        .bands =
+            {[1] = {1, 1, 10, 100, {0}}, [2] = {2, 2, 20, 200, {0}}, [63] = {4, 3, 40, 400, {0}}},
     };
     struct database child;
     database_split(&parent, 2 * BAND_SLOTS, &child);
