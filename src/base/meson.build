@@ -7,6 +7,7 @@ base_lib = static_library(
         'crc.c',
         'deadlines.c',
         'decimal.c',
+        'distinct.c',
         'escape.c',
         'fiber.c',
         'glob.c',

@@ -80,6 +80,7 @@ static void send_output(struct connection *c)
             break;
         }
         c->session.server->stats->output_bytes += piece.size;
+        c->session.server->stats->socket_writes++;
         c->is_sending = !env_conn_write(c->conn, piece);
         c->sending_bytes = c->is_sending ? piece.size : 0;
         output_pass(&c->output, piece.size);
@@ -209,6 +210,7 @@ void connection_evict(struct connection *c)
         session_close(&c->session); /* the client is not reading its final reply */
         return;
     }
+    f->server->stats->evicted_clients++;
     c->is_evicted = true;
     c->evicted_us = env_now_us(f->env);
     input_clear(&c->input);
@@ -358,6 +360,7 @@ static void on_read(struct env_conn *conn, struct bytes bytes)
     struct connection *c = conn->owner;
     struct front *f = c->front;
     f->server->stats->input_bytes += bytes.size;
+    f->server->stats->socket_reads++;
     if (c->session.client.must_close || f->server->is_stopping) {
         return; /* input after QUIT or a protocol error is ignored */
     }

@@ -58,6 +58,10 @@ void process_describe(struct node_process *out)
         out->system_us = micros(&usage.ru_stime);
         out->resident_bytes_max = (uint64_t)usage.ru_maxrss * KIB;
     }
+    if (getrusage(RUSAGE_THREAD, &usage) == 0) {
+        out->loop_user_us = micros(&usage.ru_utime);
+        out->loop_system_us = micros(&usage.ru_stime);
+    }
     struct utsname system;
     if (uname(&system) == 0) {
         (void)snprintf(out->os,

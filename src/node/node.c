@@ -501,6 +501,7 @@ static enum status start_server(struct node *node, struct error *error)
         .catalog = node->catalog,
         .waits = node->waits,
         .locker = node->locker,
+        .hash_seed = get_u64_le(node->cluster.identity.node),
         .acl = node_users_options(node),
         .cluster = node_server_cluster(node),
     };

@@ -42,6 +42,8 @@ struct node_process {
     uint64_t resident_bytes_max; /* peak since the process started */
     uint64_t user_us;            /* processor time of all threads */
     uint64_t system_us;
+    uint64_t loop_user_us; /* that of the loop's thread */
+    uint64_t loop_system_us;
     uint32_t cores;      /* that it may use */
     uint32_t idle_cores; /* of those, lately; 0 while its loop has little to do */
 };

@@ -66,6 +66,15 @@ static struct bytes name_of(struct tracking *k, struct bytes key, uint64_t clien
     return buf_bytes(&k->name);
 }
 
+/* Returns true if any client has a mark on the key in this name. */
+static bool is_marked(const struct tracking *k, struct bytes name)
+{
+    struct omap_item item;
+    struct bytes prefix = bytes_of(name.data, name.size - sizeof(uint64_t));
+    return omap_seek(&k->marks, prefix, &item) && item.key.size == name.size &&
+           memcmp(item.key.data, prefix.data, prefix.size) == 0;
+}
+
 /* Returns NULL if the mark is void. */
 static struct tracker *tracker_of(const struct tracking *k, const struct mark *m)
 {
@@ -88,7 +97,9 @@ static void remove_mark(struct notify *n, struct mark *m)
     list_remove(&m->age_link);
     list_remove(&m->fresh_link);
     list_remove(&m->owner_link);
-    omap_remove(&k->marks, name_of(k, key_of(m), m->client_id));
+    struct bytes name = name_of(k, key_of(m), m->client_id);
+    omap_remove(&k->marks, name);
+    k->marked_keys -= is_marked(k, name) ? 0 : 1;
 }
 
 static void sweep(struct notify *n, unsigned most)
@@ -111,6 +122,7 @@ static struct mark *add_mark(struct notify *n, struct bytes key, uint64_t client
         remove_mark(n, container_of(k->marks_by_age.next, struct mark, age_link));
     }
     struct bytes name = name_of(k, key, client_id);
+    k->marked_keys += is_marked(k, name) ? 0 : 1;
     omap_put(&k->marks, name, blob_create(sizeof(struct mark)));
     bool is_there = omap_get(&k->marks, name, &item);
     ensure(is_there);

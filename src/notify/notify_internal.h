@@ -78,6 +78,7 @@ struct tracking {
     struct list marks_by_age; /* struct mark, least recently read first */
     struct list void_marks;
     uint64_t mark_key_bytes;
+    uint64_t marked_keys;   /* different ones */
     uint64_t marking_steps; /* since the last marks_catch_up */
     struct buf owed;        /* the marks for which there were no steps left, oldest first */
     size_t owed_at;         /* The bytes before this are done. */

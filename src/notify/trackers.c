@@ -51,7 +51,8 @@ void tracking_deinit(struct tracking *k)
 struct tracking_counts tracking_counts(const struct notify *n)
 {
     const struct tracking *k = &n->tracking;
-    return (struct tracking_counts){k->active_count, k->marks.count, k->prefix_count};
+    return (
+        struct tracking_counts){k->active_count, k->marks.count, k->prefix_count, k->marked_keys};
 }
 
 struct tracker *tracker_find(const struct tracking *k, uint64_t id)

@@ -107,6 +107,7 @@ struct tracking_counts {
     uint64_t clients;
     uint64_t marks;
     uint64_t prefixes;
+    uint64_t keys;
 };
 struct tracking_counts tracking_counts(const struct notify *n);
 

@@ -131,6 +131,9 @@ struct catalog_counts catalog_counts(const struct catalog *c)
     return (struct catalog_counts){
         .scripts = c->seen.by_digest.count + c->loaded.by_digest.count,
         .script_bytes = c->seen.bytes + c->loaded.bytes,
+        .libraries = c->libraries.names.count,
+        .functions = c->libraries.functions.count,
+        .library_bytes = c->libraries.bytes.size,
     };
 }
 

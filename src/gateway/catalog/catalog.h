@@ -134,6 +134,9 @@ MUST_CHECK bool catalog_poll_wait(struct catalog_poll *poll, uint64_t ms);
 struct catalog_counts {
     uint64_t scripts; /* texts in this node's memory */
     uint64_t script_bytes;
+    uint64_t libraries; /* in its copy */
+    uint64_t functions;
+    uint64_t library_bytes;
 };
 struct catalog_counts catalog_counts(const struct catalog *c);
 

@@ -52,6 +52,11 @@ enum block_state {
     BLOCK_TRYING,
 };
 
+struct key_uses {
+    struct distinct_use *blocking;
+    struct distinct_use *by_group;
+};
+
 struct session_block {
     struct session_request *request;
     struct waiter waiter;
@@ -59,6 +64,7 @@ struct session_block {
     struct blocking_pop pop;
     struct blob *ids; /* holds the resolved ids among the arguments of XREAD, or is NULL */
     struct absence_use absence;
+    struct key_uses *uses;   /* for each key, once it waits */
     struct pop_crowd *crowd; /* It counts there from its first pop over several groups on. */
     uint64_t began_us;
     size_t reach; /* A narrow pop is about so many of the first keys. It is 0 for any other. */
@@ -102,6 +108,12 @@ void session_block_deinit(struct session *session)
         if (session->block->crowd != NULL) {
             session->block->crowd->popping--;
         }
+        struct key_uses *uses = session->block->uses;
+        for (size_t i = 0; uses != NULL && i < session->block->pop.key_count; i++) {
+            distinct_release(uses[i].blocking);
+            distinct_release(uses[i].by_group);
+        }
+        mem_free(uses);
         blob_unref(session->block->ids);
         mem_free(session->block);
         session->block = NULL;
@@ -546,6 +558,18 @@ bool session_block_ends_silently(const struct session *session)
 
 /* ---- beginning ------------------------------------------------------------------------------- */
 
+static void count_keys(struct session *session, struct session_block *b, const struct bytes *keys)
+{
+    struct server *s = session->server;
+    ensure(b->uses == NULL);
+    b->uses = mem_alloc(b->pop.key_count * sizeof b->uses[0]);
+    for (size_t i = 0; i < b->pop.key_count; i++) {
+        uint64_t hash = omap_hash(keys[i], s->options.hash_seed) + session->client.database;
+        b->uses[i].blocking = distinct_use(&s->blocking_keys, hash);
+        b->uses[i].by_group = b->pop.group_at != 0 ? distinct_use(&s->group_keys, hash) : NULL;
+    }
+}
+
 static bool begin_waiting(struct session *session, struct session_block *b)
 {
     const struct bytes *keys = session->wait.args + b->pop.first_key;
@@ -571,6 +595,9 @@ static bool begin_waiting(struct session *session, struct session_block *b)
         waits_begin(waits_of(session), &b->waiter, names, b->pop.key_count, b->pop.timeout_ms);
     buf_deinit(&text);
     mem_free(names);
+    if (is_waiting) {
+        count_keys(session, b, keys);
+    }
     return is_waiting;
 }
 

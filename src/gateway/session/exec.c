@@ -61,7 +61,10 @@ static void on_watched(struct txn_watch_request *request, bool is_good)
     multi->bytes_pending -= w->byte_count;
     bool is_wanted = w->epoch == multi->epoch; /* false after UNWATCH */
     for (size_t i = 0; i < request->key_count && is_good && is_wanted; i++) {
-        watch_list_add(&multi->watches, &w->keys[i], w->versions[i]);
+        struct server *s = session->server;
+        uint64_t hash = omap_hash(w->keys[i].key, s->options.hash_seed) + w->keys[i].database;
+        struct distinct_use *use = distinct_use(&s->watched_keys, hash);
+        watch_list_add(&multi->watches, &w->keys[i], w->versions[i], use);
     }
     multi->is_watch_failed = multi->is_watch_failed || (!is_good && is_wanted);
     if (is_good) {

@@ -5,6 +5,7 @@
 #ifndef GATEWAY_SESSION_SERVER_H
 #define GATEWAY_SESSION_SERVER_H
 
+#include "base/distinct.h"
 #include "base/stat.h"
 #include "command/admin/clients.h"
 #include "command/admin/command_stats.h"
@@ -42,6 +43,7 @@ struct server_cluster {
 };
 
 struct server_options {
+    uint64_t hash_seed;
     uint64_t buffer_memory;  /* in bytes; 0 selects LIMIT_BUFFER_MEMORY_BYTES */
     struct txn_manager *txn; /* borrowed */
     struct catalog *catalog; /* borrowed; needed from LEVEL_SCRIPTS on */
@@ -92,6 +94,11 @@ struct server {
     uint64_t steps;        /* that the commands of this turn have taken (SERVER-24) */
     struct list monitors;  /* connections in MONITOR mode */
     uint32_t monitoring_nodes; /* other nodes whose monitors see this node's commands */
+    /* These count for INFO the keys that sessions wait for, that XREADGROUP does, and that they
+     * watch. */
+    struct distinct blocking_keys;
+    struct distinct group_keys;
+    struct distinct watched_keys;
     struct omap by_id;         /* each of `sessions`, under its big-endian id */
     struct remote *remote;     /* remote/internal.h */
     struct buf monitor_line;   /* scratch for the next MONITOR line */

@@ -1,8 +1,19 @@
 #include "gateway/session/watch_list.h"
 
 #include "base/assert.h"
-#include "base/endian.h"
 #include "base/mem.h"
+
+struct watch {
+    uint64_t version;
+    struct distinct_use *use;
+};
+
+static struct watch watch_of(const struct omap_item *item)
+{
+    struct watch watch;
+    memcpy(&watch, item->value->data, sizeof watch);
+    return watch;
+}
 
 void watch_list_init(struct watch_list *w)
 {
@@ -12,6 +23,9 @@ void watch_list_init(struct watch_list *w)
 void watch_list_deinit(struct watch_list *w)
 {
     if (w->versions != NULL) {
+        omap_each(item, w->versions) {
+            distinct_release(watch_of(&item).use);
+        }
         omap_deinit(w->versions);
         mem_free(w->versions);
         w->versions = NULL;
@@ -34,7 +48,10 @@ size_t watch_list_bytes(const struct watch_list *w)
     return w->key_bytes;
 }
 
-void watch_list_add(struct watch_list *w, const struct txn_key *key, uint64_t version)
+void watch_list_add(struct watch_list *w,
+                    const struct txn_key *key,
+                    uint64_t version,
+                    struct distinct_use *use)
 {
     struct buf name = buf_empty(1 + LIMIT_KEY_BYTES);
     if (w->versions == NULL) {
@@ -42,10 +59,10 @@ void watch_list_add(struct watch_list *w, const struct txn_key *key, uint64_t ve
     }
     if (omap_has(w->versions, key_name(&name, key->database, key->key))) {
         reached("server: watched a second time");
+        distinct_release(use);
     } else {
-        struct blob *value = blob_create(sizeof version);
-        put_u64_le(value->data, version);
-        omap_put(w->versions, buf_bytes(&name), value);
+        struct watch watch = {version, use};
+        omap_put(w->versions, buf_bytes(&name), blob_copy(bytes_of(&watch, sizeof watch)));
         w->key_bytes += key->key.size;
         w->count++;
     }
@@ -59,7 +76,7 @@ void watch_list_compares(const struct watch_list *w, struct txn_compare *out)
         *out++ = (struct txn_compare){
             .database = item.key.data[0],
             .is_watched = true,
-            .version = get_u64_le(item.value->data),
+            .version = watch_of(&item).version,
             .key = bytes_of(item.key.data + 1, item.key.size - 1),
         };
     }

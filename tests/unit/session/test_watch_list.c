@@ -5,7 +5,7 @@
 static void add(struct watch_list *w, uint8_t database, const char *key, uint64_t version)
 {
     struct txn_key k = {.database = database, .key = bytes_of_text(key)};
-    watch_list_add(w, &k, version);
+    watch_list_add(w, &k, version, NULL);
 }
 
 TEST(the_first_version_stays)
