@@ -53,6 +53,8 @@ enum command_flags {
     COMMAND_MAY_REPLICATE = 1u << 28, /* only reads here, but may write in Redis */
 };
 
+#define COMMAND_PAUSED_AS_WRITE (COMMAND_WRITE | COMMAND_PUBLISHES | COMMAND_MAY_REPLICATE)
+
 /*
  * The policy says where a command runs. enum command_merge says how the replies of several groups
  * are combined.

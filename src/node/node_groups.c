@@ -138,6 +138,7 @@ void node_create_group(struct node *node, uint16_t number, uint32_t placed)
         .level_confirmed = &node->cluster.level,
         .step_work = node->options.step_work,
         .is_expiring = &node->settings.is_expiring,
+        .is_paused = &node->server.is_pausing,
     };
     uint32_t election_ms = node->options.config.election_timeout_ms;
     struct replica_options replica_options = {

@@ -185,6 +185,7 @@ struct shard_options {
     uint64_t hash_seed;
     /* Active expiry runs while this flag, read anew each time, is true. NULL disables it. */
     const bool *is_expiring;
+    const bool *is_paused; /* It rests while this is true, as under CLIENT PAUSE. May be NULL. */
     /* An expiry scan stops after this time, once it has found a key. 0 means no limit. */
     uint64_t expiry_scan_us;
     struct snapshots *snapshots; /* NULL if snapshots are neither sent nor received */

@@ -263,6 +263,12 @@ bool script_program_asks(struct bytes prepared, enum trace_part part)
     return !script_is_refusal(prepared) && (prepared.data[PROGRAM_AT_FLAGS] & part) != 0;
 }
 
+bool script_program_only_reads(struct bytes prepared)
+{
+    return !script_is_refusal(prepared) &&
+           (prepared.data[PROGRAM_AT_FLAGS] & SANDBOX_NO_WRITES) != 0;
+}
+
 static bool take_rights(struct bytes *prepared, struct bytes *out_rights)
 {
     *out_rights = bytes_of_text(RIGHTS_ALL);

@@ -151,6 +151,7 @@ void script_program_restrict(struct buf *program, struct bytes rights);
 /* Asks for these parts of a trace (enum trace_part), or for SCRIPT_NO_TOUCH. */
 void script_program_ask(struct buf *program, unsigned parts);
 bool script_program_asks(struct bytes prepared, enum trace_part part);
+bool script_program_only_reads(struct bytes prepared);
 /* The results borrow from the argument. Returns false if that is malformed. */
 MUST_CHECK bool script_program_read(struct bytes prepared,
                                     struct sandbox_program *out_program,

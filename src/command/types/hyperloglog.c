@@ -37,7 +37,7 @@ const struct command command_table_hyperloglog[] = {
         .level = LEVEL_SETS,
         .arity = -2,
         .syntax = "key ...",
-        .flags = COMMAND_READ,
+        .flags = COMMAND_READ | COMMAND_MAY_REPLICATE,
         .keys =
             {
                 .first = 1,

@@ -105,6 +105,8 @@ MUST_CHECK bool catalog_prepare(struct catalog *c,
 void catalog_cancel(struct catalog_request *r);
 /* Returns true if preparing the command changes what other commands do, or ends them. */
 bool catalog_has_effect(const struct command *command);
+/* Returns true if the function has `no-writes` in this node's copy, which may be old. */
+bool catalog_function_only_reads(const struct catalog *c, struct bytes name);
 static inline bool catalog_changes_libraries(const struct command *command)
 {
     return command->preparation == PREPARE_FUNCTION_DELETE ||

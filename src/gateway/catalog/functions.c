@@ -25,6 +25,14 @@ bool catalog_prepare_by_name(const struct catalog *c,
     return true;
 }
 
+bool catalog_function_only_reads(const struct catalog *c, struct bytes name)
+{
+    struct sandbox_program program;
+    unsigned flags = 0;
+    return libraries_find(&c->libraries, name, &program, &flags) &&
+           (flags & SANDBOX_NO_WRITES) != 0;
+}
+
 void catalog_fcall(struct catalog_routine *routine)
 {
     struct sandbox_program program;

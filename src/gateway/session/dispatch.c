@@ -250,25 +250,6 @@ static void submit(struct session_request *r, const struct txn_command *c)
     send_on(r, &variant, session->client.resp, NULL);
 }
 
-/* An operator must also be able to look at the cluster, to find a pause (SERVER-8). */
-static bool passes_pause(const struct command *command)
-{
-    return command->ignores_pause || ((command->flags & COMMAND_STALE_OK) != 0 &&
-                                      command_container_role(command) == ROLE_OF_OPERATORS);
-}
-
-/* CLIENT PAUSE also exempts monitors and inquiries. Invalid commands are refused before this. */
-static bool must_postpone(const struct session *session, const struct command *command)
-{
-    const struct server *s = session->server;
-    if (!s->is_pausing || session->client.is_monitor || session->is_inquiry) {
-        return false;
-    }
-    bool writes = (command->flags & (COMMAND_WRITE | COMMAND_PUBLISHES)) != 0 &&
-                  !COMMAND_ID_IS_CUT(command->id); /* A cut is only logged like a write. */
-    return (s->is_pausing_all && !passes_pause(command)) || writes;
-}
-
 /*
  * Copies the arguments for SLOWLOG, because they are gone by the time the reply arrives. The same
  * copy lets a read be a rider (ROUTER-22).
@@ -490,9 +471,7 @@ static enum admission admit(struct session_request *r,
         }
     }
     session->client.last_command = c->command;
-    if (must_postpone(session, c->command)) {
-        reached("server: command held by a pause");
-        session_wait_begin(session, AWAIT_PAUSE, NULL);
+    if (session->server->is_pausing && session_pause_holds(session, c->command)) {
         return ADMISSION_WAITS;
     }
     if (session_awaits_password(session, c) ||

@@ -151,6 +151,14 @@ bool server_level_permits(const struct server *s,
                           bool listens,
                           struct buf *reply);
 
+/* pause.c */
+/* During a pause, these postpone the connection and return true if the command has to wait. */
+bool session_pause_holds(struct session *session, const struct command *command);
+/* Whether a script may write is known only when it is prepared. */
+bool session_pause_holds_script(struct session *session,
+                                const struct txn_command *c,
+                                struct buf *prepared);
+
 /* prepare.c */
 void session_prepare_deinit(struct session *session);
 /*

@@ -17,6 +17,7 @@ session_lib = static_library(
         'monitor.c',
         'multi.c',
         'multi_queue.c',
+        'pause.c',
         'prepare.c',
         'pubsub.c',
         'remote/answers.c',

@@ -1,6 +1,7 @@
 #include "gateway/session/multi_queue.h"
 
 #include "base/assert.h"
+#include "command/script/script.h"
 
 /* This capacity fits a queue that reaches all limits at once. */
 #define QUEUE_BYTES_MAX                                                                            \
@@ -38,6 +39,13 @@ uint64_t multi_queue_memory(const struct multi_queue *q)
     return q->bytes.capacity;
 }
 
+static bool may_write(const struct txn_command *c)
+{
+    return (c->command->flags & COMMAND_PAUSED_AS_WRITE) != 0 &&
+           ((c->command->flags & COMMAND_SCRIPT) == 0 ||
+            !script_program_only_reads(c->args[c->arg_count - 1]));
+}
+
 static bool fits(const struct multi_queue *q, const struct txn_command *c, size_t arg_bytes)
 {
     return q->count < LIMIT_MULTI_COMMANDS &&
@@ -71,7 +79,7 @@ enum status multi_queue_add(struct multi_queue *q, const struct txn_command *c)
     q->count++;
     q->arg_count += c->arg_count;
     q->keyed += c->command->policy != COMMAND_LOCAL ? 1 : 0;
-    q->has_writes = q->has_writes || (c->command->flags & (COMMAND_WRITE | COMMAND_PUBLISHES)) != 0;
+    q->has_writes = q->has_writes || may_write(c);
     return STATUS_OK;
 }
 

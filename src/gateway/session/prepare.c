@@ -72,6 +72,11 @@ bool session_prepare(struct session *session, struct txn_command *c)
         }
     }
     if ((c->command->flags & COMMAND_SCRIPT) != 0) {
+        if (session->server->is_pausing &&
+            session_pause_holds_script(session, c, &p->request.prepared)) {
+            session_prepare_end(session);
+            return false;
+        }
         script_program_restrict(&p->request.prepared, buf_bytes(&session->client.user->rights));
         unsigned no_touch = session->client.is_no_touch ? SCRIPT_NO_TOUCH : 0;
         script_program_ask(&p->request.prepared, session_trace_parts(session) | no_touch);

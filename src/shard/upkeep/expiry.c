@@ -243,7 +243,8 @@ bool shard_may_have_expired(struct shard *s)
 
 static bool is_active(const struct shard *s)
 {
-    return *s->options.is_expiring || s->rewind.is_wanted;
+    bool is_paused = s->options.is_paused != NULL && *s->options.is_paused;
+    return (*s->options.is_expiring && !is_paused) || s->rewind.is_wanted;
 }
 
 static bool may_expire(const struct shard *s)

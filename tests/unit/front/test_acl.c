@@ -87,6 +87,13 @@ bool catalog_poll_wait(struct catalog_poll *poll, uint64_t ms)
     return false;
 }
 
+bool catalog_function_only_reads(const struct catalog *c, struct bytes name)
+{
+    (void)c;
+    (void)name;
+    return false;
+}
+
 bool catalog_has_effect(const struct command *command)
 {
     return (command->flags & COMMAND_SCRIPT) == 0;

@@ -101,6 +101,21 @@ TEST(a_field_that_was_seen_expired_never_returns)
     end();
 }
 
+TEST(a_pause_holds_active_expiry)
+{
+    bool is_paused = true;
+    begin();
+    w->shard->options.is_paused = &is_paused;
+    w->env.wall_ms += TTL_MS;
+    start_active_expiry();
+    ticks(2 * SHARD_EXPIRY_TICK_MS);
+    CHECK_EQ(w->shard->stats->expired_subkeys, 0u);
+    is_paused = false;
+    ticks(2 * SHARD_EXPIRY_TICK_MS);
+    CHECK_EQ(w->shard->stats->expired_subkeys, 1u);
+    end();
+}
+
 TEST(a_write_sees_no_due_field)
 {
     begin();
