@@ -2,10 +2,10 @@
  * KEYS and RANDOMKEY run as a series of SCANs, in the order of slots. Each step is an ordinary
  * read at the head of its pipeline, so later commands wait for the last step (ROUTER-1). The keys
  * of one slot are counted or listed in the same way.
+ *
+ * So runs a client's SCAN, until its COUNT is used up. It has a cursor to offer, so it also ends at
+ * a group that is in trouble, and only the next call fails.
  */
-#include <inttypes.h>
-#include <stdio.h>
-
 #include "base/mem.h"
 #include "command/argument.h"
 #include "data/slot.h"
@@ -13,8 +13,13 @@
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
 
-#define NUMBER_TEXT_BYTES 24u
-#define SCAN_ARGS_MAX 6u
+/* Deleted or uncached rows may cut so many steps short before a step's worth of COUNT is gone. */
+#define SHORT_STEPS 4u
+
+static bool has_cursor(const struct router_request *request)
+{
+    return request->command->policy == COMMAND_BY_CURSOR;
+}
 
 static bool wants_all(const struct router_request *request)
 {
@@ -27,14 +32,12 @@ static bool wants_all(const struct router_request *request)
 static unsigned step_keys(const struct router_request *request,
                           const struct cluster_scan *cluster_scan)
 {
+    if (has_cursor(request)) {
+        return (unsigned)MIN(cluster_scan->count_max - cluster_scan->spent, SCAN_KEYS_MAX);
+    }
     size_t keys = ROUTER_RANDOM_KEYS + cluster_scan->count;
     return wants_all(request) || keys > ROUTER_CLUSTER_SCAN_KEYS ? ROUTER_CLUSTER_SCAN_KEYS
                                                                  : (unsigned)keys;
-}
-
-static uint64_t next_place(const struct cluster_scan *cluster_scan, uint64_t cursor)
-{
-    return cluster_scan->only != NULL ? scan_cursor_within(cursor, cluster_scan->only) : cursor;
 }
 
 /* Makes the next SCAN the request's subrequest. */
@@ -42,27 +45,28 @@ static void create_step(struct router *r,
                         struct router_request *request,
                         struct cluster_scan *cluster_scan)
 {
-    char cursor[NUMBER_TEXT_BYTES];
-    char count[NUMBER_TEXT_BYTES];
-    bool is_all = wants_all(request);
-    cluster_scan->cursor = next_place(cluster_scan, cluster_scan->cursor);
-    uint32_t group = router_group_of_cursor(r, cluster_scan->cursor);
-    (void)snprintf(cursor, sizeof cursor, "%" PRIu64, cluster_scan->cursor);
-    (void)snprintf(count, sizeof count, "%u", step_keys(request, cluster_scan));
-    struct bytes args[SCAN_ARGS_MAX] = {
-        bytes_of_text(scan_command()->name),
-        bytes_of_text(cursor),
-        bytes_of_text("COUNT"),
-        bytes_of_text(count),
-        bytes_of_text("MATCH"),
-        buf_bytes(&cluster_scan->pattern),
-    };
-    size_t arg_count = is_all ? SCAN_ARGS_MAX : SCAN_ARGS_MAX - 2;
-    request->subrequest =
-        router_subrequest_create(r, request, scan_command(), group, args + 1, arg_count - 1);
-    router_scan_ahead(request->subrequest, args, arg_count, cluster_scan->parts_max);
-    request->subrequest->cluster_scan = cluster_scan;
-    router_subrequest_charge(request->subrequest);
+    cluster_scan->cursor = router_scan_place(cluster_scan, cluster_scan->cursor);
+    router_scan_step(r, request, cluster_scan, step_keys(request, cluster_scan));
+}
+
+/* Reads the arguments of SCAN. Returns an error or NULL. */
+static const char *read_options(const struct router_request *request, struct cluster_scan *scan)
+{
+    struct command_call call = {.command = request->command,
+                                .args = request->args,
+                                .arg_count = request->arg_count};
+    struct scan_options o;
+    const char *error = scan_options_read(&call, &o);
+    if (error == NULL) {
+        scan->cursor = o.cursor;
+        scan->count_max = (uint64_t)o.count;
+        scan->has_pattern = o.has_pattern;
+        scan->has_type = o.has_type;
+        o.type.size = MIN(o.type.size, LIMIT_PATTERN_BYTES); /* No type has so long a name. */
+        buf_append_bytes(&scan->pattern, o.pattern);
+        buf_append_bytes(&scan->type, o.type);
+    }
+    return error;
 }
 
 /* Reads the arguments of COUNTKEYSINSLOT or GETKEYSINSLOT. Returns an error or NULL. */
@@ -90,14 +94,17 @@ void router_cluster_scan_begin(struct router *r, struct router_request *request)
     struct cluster_scan *cluster_scan = mem_alloc_zero(sizeof *cluster_scan);
     buf_init(&cluster_scan->keys, BUF_UNBOUNDED); /* take_keys bounds it */
     buf_init(&cluster_scan->pattern, LIMIT_VALUE_BYTES);
-    if (request->command->form != SCAN_FORM_DATABASE) {
-        const char *error = choose_slot(request, cluster_scan);
+    buf_init(&cluster_scan->type, LIMIT_PATTERN_BYTES);
+    if (has_cursor(request) || request->command->form != SCAN_FORM_DATABASE) {
+        const char *error = has_cursor(request) ? read_options(request, cluster_scan)
+                                                : choose_slot(request, cluster_scan);
         if (error != NULL) {
             router_cluster_scan_destroy(cluster_scan);
             resp_write_error(request->reply, error);
             return;
         }
     } else if (wants_all(request)) {
+        cluster_scan->has_pattern = true;
         buf_append_bytes(&cluster_scan->pattern, request->args[1]);
     } else {
         uint64_t random = env_random(r->env);
@@ -109,7 +116,7 @@ void router_cluster_scan_begin(struct router *r, struct router_request *request)
         cluster_scan->only = mem_alloc(sizeof *cluster_scan->only);
         *cluster_scan->only = *request->only;
     }
-    cluster_scan->parts_max = cluster_scan->only == NULL ? ROUTER_SCAN_PARTS_MAX : 0;
+    cluster_scan->parts_max = ROUTER_SCAN_PARTS_MAX;
     request->memory = NULL; /* No step may take it over. */
     create_step(r, request, cluster_scan);
 }
@@ -119,6 +126,7 @@ void router_cluster_scan_destroy(struct cluster_scan *cluster_scan)
     if (cluster_scan != NULL) {
         buf_deinit(&cluster_scan->keys);
         buf_deinit(&cluster_scan->pattern);
+        buf_deinit(&cluster_scan->type);
         mem_free(cluster_scan->only);
         mem_free(cluster_scan);
     }
@@ -197,12 +205,77 @@ static bool take_one(struct router *r,
     return true;
 }
 
+/* A group does not say how many keys a filter has dropped, but stops early only at its COUNT. */
+static uint64_t cost_of(const struct router_subrequest *t, const struct scan_step *step)
+{
+    const struct cluster_scan *scan = t->cluster_scan;
+    if (router_is_first_place(t->router, step->cursor) ||
+        router_scan_place(scan, step->cursor) != step->cursor) {
+        return step->count;
+    }
+    uint64_t least =
+        scan->has_pattern || scan->has_type ? t->scan_keys : t->scan_keys / SHORT_STEPS + 1;
+    return MAX(step->count, least);
+}
+
+/* A node without a replica of the group knows no leader before it has asked. */
+static bool may_answer_soon(struct router *r, uint32_t group)
+{
+    struct route *route = &r->routes[group];
+    return router_is_heard(r, group) ||
+           (router_leader_of(r, group) == 0 && list_is_empty(&route->waiting) &&
+            router_target_of(r, route) != 0 && router_hears(r, router_target_of(r, route)));
+}
+
+static void write_page(struct router_request *request, const struct cluster_scan *scan)
+{
+    scan_write_header(request->reply, scan->cursor, scan->count);
+    buf_append_bytes(request->reply, buf_bytes(&scan->keys));
+}
+
+/* Returns true if a client's SCAN takes another step. */
+static bool take_page(struct router_subrequest *t, const struct scan_step *step)
+{
+    struct cluster_scan *scan = t->cluster_scan;
+    buf_append_bytes(&scan->keys, step->keys);
+    scan->count += step->count;
+    scan->spent += cost_of(t, step);
+    scan->cursor = step->cursor != 0 ? router_scan_place(scan, step->cursor) : 0;
+    scan->has_advanced = true;
+    if (scan->cursor != 0 && scan->spent < scan->count_max && scan->keys.size < SCAN_REPLY_BYTES &&
+        may_answer_soon(t->router, router_group_of_cursor(t->router, scan->cursor))) {
+        return true;
+    }
+    write_page(t->request, scan);
+    return false;
+}
+
+bool router_cluster_scan_cut_short(struct router_request *request)
+{
+    struct router_subrequest *t = request->subrequest;
+    if (t->next_part != NULL) {
+        router_scan_join(t);
+    }
+    t->cluster_scan->count_max = 0;
+    if (t->scan_keys > 0) {
+        return !router_cluster_scan_goes_on(request);
+    }
+    if (t->cluster_scan->has_advanced) {
+        write_page(request, t->cluster_scan);
+    }
+    return t->cluster_scan->has_advanced;
+}
+
 bool router_cluster_scan_goes_on(struct router_request *request)
 {
     struct router_subrequest *t = request->subrequest;
     struct router *r = t->router;
     struct bytes reply = buf_bytes(&t->reply);
     struct scan_step step = {0};
+    if (reply_is_error(reply) && t->cluster_scan->has_advanced) {
+        write_page(request, t->cluster_scan);
+        return false;
+    }
     if (reply_is_error(reply)) {
         buf_append_bytes(request->reply, reply);
         return false;
@@ -212,7 +285,7 @@ bool router_cluster_scan_goes_on(struct router_request *request)
         router_write_unexpected(request->reply);
         return false;
     }
-    if (scan_cursor_slot(next_place(t->cluster_scan, step.cursor)) >= SLOT_COUNT) {
+    if (scan_cursor_slot(router_scan_place(t->cluster_scan, step.cursor)) >= SLOT_COUNT) {
         step.cursor = 0;
     }
     struct buf own = buf_empty(BUF_UNBOUNDED);
@@ -220,7 +293,9 @@ bool router_cluster_scan_goes_on(struct router_request *request)
         router_narrow_scan(&step, t->cluster_scan->only, &own);
     }
     bool goes_on = false;
-    if (request->command->form != SCAN_FORM_DATABASE) {
+    if (has_cursor(request)) {
+        goes_on = take_page(t, &step);
+    } else if (request->command->form != SCAN_FORM_DATABASE) {
         goes_on = take_slot(request, t->cluster_scan, &step);
     } else if (wants_all(request)) {
         goes_on = take_keys(request, t->cluster_scan, &step);

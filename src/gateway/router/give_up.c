@@ -20,7 +20,7 @@ void router_leave_batch(struct router *r, struct router_subrequest *t)
     router_batch_settle(r, b);
 }
 
-/* Takes a request out of its queue or its batches, and releases its subrequests. */
+/* Takes a request out of its queue or its batches. */
 static void withdraw(struct router *r, struct router_request *request)
 {
     if (request->is_queued) {
@@ -30,9 +30,9 @@ static void withdraw(struct router *r, struct router_request *request)
     for (struct router_subrequest *t = request->subrequest; t != NULL; t = t->next_part) {
         if (t->batch != NULL) {
             router_leave_batch(r, t);
+            t->scan_keys = 0;
         }
     }
-    router_parts_release(request);
 }
 
 /* ---- out of time ----------------------------------------------------------------------------- */
@@ -67,6 +67,13 @@ static void give_up(struct router *r, struct router_request *request)
     }
     router_window_open(r, &r->routes[group]);
     withdraw(r, request);
+    bool has_reply =
+        request->command->policy == COMMAND_BY_CURSOR && router_cluster_scan_cut_short(request);
+    router_parts_release(request);
+    if (has_reply) {
+        router_finish_request(r, request);
+        return;
+    }
     r->stats->requests_given_up++;
     request->outcome = may_have_executed ? ROUTER_UNKNOWN : ROUTER_REFUSED;
     if (may_have_executed) {
@@ -103,6 +110,7 @@ void router_give_up(struct router *r, struct router_request *request)
 void router_drop(struct router *r, struct router_request *request)
 {
     withdraw(r, request);
+    router_parts_release(request);
     request->outcome = ROUTER_REFUSED;
     router_finish_request(r, request);
 }

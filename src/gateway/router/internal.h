@@ -84,19 +84,25 @@ static const enum forward_verdict router_verdicts[] = {
 };
 
 /*
- * A cluster scan answers KEYS or RANDOMKEY by a series of SCANs. The subrequest of
- * the current step owns this state.
+ * A cluster scan answers KEYS, RANDOMKEY or a client's SCAN by a series of SCANs of groups. The
+ * subrequest of the current step owns this state.
  */
 struct cluster_scan {
     uint64_t cursor; /* cursor of the current step */
     uint64_t begin;  /* first cursor; RANDOMKEY stops there after wrapping around */
     bool has_wrapped;
-    uint32_t parts_max;    /* Its next step may look ahead into so many groups. */
-    struct buf pattern;    /* the pattern of KEYS */
+    bool has_advanced;  /* A client's SCAN has a later cursor than it came with. */
+    uint32_t parts_max; /* Its next step may look ahead into so many groups. */
+    bool has_pattern;
+    bool has_type;
+    struct buf pattern;
+    struct buf type;
     size_t count;          /* keys found so far */
     struct buf keys;       /* those keys, encoded as RESP */
     struct slot_set *only; /* the slots to look at; NULL for all */
-    uint64_t count_max;    /* A scan of one slot ends after so many keys. */
+    uint64_t
+        count_max;  /* A scan of one slot ends after so many keys, and a SCAN when `spent` is. */
+    uint64_t spent; /* the part of its COUNT that a SCAN has used up */
 };
 
 enum span_state {
@@ -119,7 +125,7 @@ struct router_subrequest {
         *request; /* NULL if given up while the local shard still has the subrequest */
     struct router_batch *batch; /* NULL before dispatch and after the answer */
     struct router_subrequest *next_part;
-    struct cluster_scan *cluster_scan; /* set only on a step of KEYS or RANDOMKEY */
+    struct cluster_scan *cluster_scan; /* set only on the first part of a step */
     struct route *route;
     uint64_t sequence; /* assigned to a write when its run starts */
     /*
@@ -127,9 +133,13 @@ struct router_subrequest {
      * read that is put back would never get the time that it needs.
      */
     unsigned resends;
-    uint32_t item;          /* index within the current transmission */
-    uint32_t warm_riders;   /* The rows of so many of its riders have been looked up. */
-    uint32_t scan_keys;     /* A SCAN with further parts answers at most so many keys. */
+    uint32_t item;        /* index within the current transmission */
+    uint32_t warm_riders; /* The rows of so many of its riders have been looked up. */
+    /*
+     * This is the COUNT of a part of a scan, and after the join that of the last joined one. It is
+     * 0 if the part was given up, whose reply may be unfinished or unconfirmed.
+     */
+    uint32_t scan_keys;
     uint16_t slot_end;      /* of the group when the subrequest was created */
     uint8_t range_version;  /* as in the command */
     bool is_write;          /* the command goes into the log */
@@ -414,14 +424,20 @@ void router_cluster_scan_begin(struct router *r, struct router_request *request)
  * request->subrequest is now the next step, or false if request->reply is complete.
  */
 bool router_cluster_scan_goes_on(struct router_request *request);
+/* Answers a client's SCAN whose step is overdue, and returns true, if it has got anywhere. */
+bool router_cluster_scan_cut_short(struct router_request *request);
 void router_cluster_scan_destroy(struct cluster_scan *cluster_scan);
 
 /* scan_ahead.c */
-/* May give a new SCAN parts for the following groups. The arguments begin with its name. */
-void router_scan_ahead(struct router_subrequest *first,
-                       const struct bytes *args,
-                       size_t arg_count,
-                       uint32_t parts_max);
+/* Returns the first place from the cursor on that the scan covers, or one past all keys. */
+uint64_t router_scan_place(const struct cluster_scan *scan, uint64_t cursor);
+bool router_is_first_place(const struct router *r, uint64_t cursor);
+/* Creates the request's subrequest for the scan's next step, maybe with parts for further groups.
+ */
+void router_scan_step(struct router *r,
+                      struct router_request *request,
+                      struct cluster_scan *scan,
+                      uint32_t keys);
 /* Adds the replies of those parts to that of the first, as far as they fit, and releases them. */
 void router_scan_join(struct router_subrequest *first);
 

@@ -64,6 +64,7 @@ static void reroute(struct router *r, struct router_request *request)
         request->submitted_us = env_now_us(r->env); /* The child may have no leader yet. */
         request->subrequest = copy_for(old, &d, group);
         request->subrequest->cluster_scan = old->cluster_scan;
+        request->subrequest->scan_keys = old->scan_keys;
         old->cluster_scan = NULL;
         router_subrequest_charge(request->subrequest);
         router_subrequest_release(old);

@@ -421,21 +421,11 @@ static void route_to_one(struct router *r, struct router_request *request)
     if (group == 0) {
         group = router_group_of(r, request->command, request->args, request->arg_count);
     }
-    bool has_cursor = request->command->policy == COMMAND_BY_CURSOR;
-    if (group == 0) {
-        ensure(has_cursor); /* The owner of a command with keys has asked txn_needs. */
-        resp_write_error(request->reply, scan_invalid_cursor);
-    } else if (request->keeps_args && (request->command->flags & COMMAND_READ) != 0 &&
-               !has_cursor) {
+    ensure(group != 0); /* The owner of a command with keys has asked txn_needs. */
+    if (request->keeps_args && (request->command->flags & COMMAND_READ) != 0) {
         router_defer_subrequest(r, group, request);
     } else {
         request->subrequest = router_subrequest_of(r, request, group);
-        if (has_cursor && request->only == NULL) {
-            router_scan_ahead(request->subrequest,
-                              request->args,
-                              request->arg_count,
-                              ROUTER_SCAN_PARTS_MAX);
-        }
     }
 }
 
@@ -446,7 +436,7 @@ void router_submit(struct router *r, struct router_request *request)
     start_request(r, request);
     if (policy == COMMAND_ALL_GROUPS) {
         router_fan_out(r, request);
-    } else if (policy == COMMAND_CLUSTER_SCAN) {
+    } else if (policy == COMMAND_BY_CURSOR || policy == COMMAND_CLUSTER_SCAN) {
         router_cluster_scan_begin(r, request);
     } else {
         route_to_one(r, request);

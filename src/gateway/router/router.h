@@ -131,8 +131,8 @@ struct router_request {
     /* If not NULL, this buffer contains the arguments in order. The router may take it over for a
      * large command, leaving it empty. */
     struct buf *memory;
-    /* If not NULL, KEYS and RANDOMKEY cover only these slots, which may be a part of a group, and
-     * DBSIZE only these whole groups. A SCAN then stays in one group. It is borrowed as args. */
+    /* If not NULL, KEYS, SCAN and RANDOMKEY cover only these slots, which may be a part of a group,
+     * and DBSIZE only these whole groups. It is borrowed as args. */
     const struct slot_set *only;
     /* If not 0, the group was chosen when the slot table had so many groups. */
     uint32_t groups_seen;

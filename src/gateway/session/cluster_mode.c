@@ -169,7 +169,7 @@ static void route_scan(struct session_request *r, const struct txn_command *c)
     struct txn_command placed = *c;
     placed.args = args;
     session_fill_route(r, &placed, NULL, on_scanned);
-    r->route.only = &t->own;
+    r->route.only = topology_scan_slots(t, r->scan_tag);
     router_submit(r->session->server->router, &r->route);
     mem_free(args);
 }

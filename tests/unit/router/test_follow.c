@@ -86,9 +86,11 @@ TEST(scans_are_read_here_too)
     submit(&w, &a[1], 0, scan);
     turn(&w);
     char expected[128];
-    (void)snprintf(expected, sizeof expected, "here g2 get c\nhere g2 %s\n", scan);
-    CHECK_EVENTS(&w, expected);
+    (void)snprintf(expected, sizeof expected, "done get c: $-1\nhere g2 %s COUNT 10\n", scan);
+    CHECK_EVENTS(&w, "here g2 get c\n");
     answer_here(&w, 2, SHARD_DONE, "$-1\r\n");
+    turn(&w);
+    CHECK_EVENTS(&w, expected);
     answer_here(&w, 2, SHARD_DONE, "*2\r\n$1\r\n0\r\n*0\r\n");
     ask_end(a, 2);
     fake_env_forget(&w.env);

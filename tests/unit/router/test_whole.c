@@ -212,8 +212,9 @@ TEST(scan_goes_where_its_cursor_is)
     submit(&w, &a[3], 3, scan_at(CURSOR(4 * GROUP_SLOTS) - 1));
     turn(&w);
     CHECK_EVENTS(&w,
-                 "here g1 scan 0 count 5\nhere g1 scan 17592186044415\n"
-                 "to 2: t1 g2 scan 17592186044416\nto 2: t2 g4 scan 70368744177663\n");
+                 "here g1 scan 0 COUNT 5\nhere g1 scan 17592186044415 COUNT 10\n"
+                 "to 2: t1 g2 scan 17592186044416 COUNT 10\n"
+                 "to 2: t2 g4 scan 70368744177663 COUNT 10\n");
     answer_here(&w, 1, SHARD_DONE, "+a\r\n");
     answer_here(&w, 1, SHARD_DONE, "+b\r\n");
     done(&w, 2, 1, 0, "+c\r\n");
@@ -234,11 +235,11 @@ TEST(cursors_that_no_group_has)
     submit(&w, &a[3], 2, "scan -1 count x"); /* its options may be wrong, too */
     turn(&w);
     CHECK_EVENTS(&w,
-                 "here g1 get b\nto 2: t1 g4 scan 70368744177664\n"
-                 "to 2: t2 g4 scan -1 count x\ndone scan x: -ERR invalid cursor\n");
+                 "here g1 get b\nto 2: t1 g4 scan 70368744177664 COUNT 10\n"
+                 "done scan x: -ERR invalid cursor\n"
+                 "done scan -1 count x: -ERR value is not an integer or out of range\n");
     answer_here(&w, 1, SHARD_DONE, "$-1\r\n");
     done(&w, 2, 1, 0, "+a\r\n");
-    done(&w, 2, 2, 0, "+b\r\n");
     ask_end(a, 4);
     fake_env_forget(&w.env);
     world_stop(&w);
@@ -328,6 +329,14 @@ static void check_ahead(const char *command, uint64_t cursor_of_third, const cha
     answer_here(&w, 1, SHARD_DONE, page(CURSOR(GROUP_SLOTS), "a"));
     done(&w, 2, 2, 0, cursor_of_third > 0 ? page(cursor_of_third, "") : "-LOADING no\r\n");
     done(&w, 2, 1, 0, page(CURSOR(2 * GROUP_SLOTS), "b"));
+    turn(&w);
+    turn(&w);
+    if (!a[0].is_done) {
+        done(&w, 2, 4, 0, "-LOADING no\r\n");
+    }
+    if (!a[0].is_done) {
+        done(&w, 2, 5, 0, page(0, "d e"));
+    }
     CHECK_EVENTS(&w, expected);
     ask_end(a, 1);
     world_stop(&w);
@@ -343,12 +352,52 @@ TEST(few_keys_take_one_round)
 TEST(parts_are_joined_up_to_a_gap_an_error_or_the_count)
 {
     uint64_t end = CURSOR(3 * GROUP_SLOTS);
-    check_ahead("scan 0", end - 1, "done scan 0: *2 $14 52776558133247 *2 $1 a $1 b\n");
-    check_ahead("scan 0", 0, "done scan 0: *2 $14 35184372088832 *2 $1 a $1 b\n");
-    check_ahead("scan 0 count 3", end, "done scan 0 count 3: *2 $14 52776558133248 *2 $1 a $1 b\n");
+    check_ahead("scan 0",
+                end - 1,
+                "to 2: t4 g3 scan 52776558133247 COUNT 7\n"
+                "done scan 0: *2 $14 52776558133247 *2 $1 a $1 b\n");
+    check_ahead("scan 0",
+                0,
+                "to 2: t4 g3 scan 35184372088832 COUNT 8\n"
+                "to 2: t5 g4 scan 52776558133248 COUNT 8\n"
+                "done scan 0: *2 $14 35184372088832 *2 $1 a $1 b\n");
+    check_ahead("scan 0 count 3",
+                end,
+                "to 2: t4 g4 scan 52776558133248 COUNT 1\n"
+                "done scan 0 count 3: *2 $14 52776558133248 *2 $1 a $1 b\n");
+    check_ahead("scan 0 count 2", end, "done scan 0 count 2: *2 $14 52776558133248 *2 $1 a $1 b\n");
 }
 
-TEST(a_part_whose_group_splits_ends_at_the_child)
+TEST(keys_that_a_filter_drops_use_up_the_count)
+{
+    check_ahead("scan 0 match ?",
+                CURSOR(3 * GROUP_SLOTS) - 1,
+                "done scan 0 match ?: *2 $14 52776558133247 *2 $1 a $1 b\n");
+}
+
+TEST(a_scan_ends_before_a_group_that_falls_silent)
+{
+    for (uint64_t cursor = 0; cursor < 2; cursor++) { /* Only the first looks ahead. */
+        struct world w;
+        struct ask a[1] = {0};
+        world_start(&w);
+        hear_all(&w);
+        submit(&w, &a[0], 0, scan_at(cursor));
+        turn(&w);
+        answer_here(&w, 1, SHARD_DONE, page(CURSOR(GROUP_SLOTS), "a"));
+        turn(&w);
+        turn(&w);
+        done(&w, 2, 3, 0, page(0, "d"));
+        CHECK(!a[0].is_done);
+        fake_env_advance(&w.env, TIMEOUT_MS);
+        CHECK(strstr(fake_env_events(&w.env), ": *2 $14 17592186044416 *1 $1 a\n") != NULL);
+        fake_env_forget(&w.env);
+        ask_end(a, 1);
+        world_stop(&w);
+    }
+}
+
+TEST(a_part_whose_group_splits_is_followed_by_the_child)
 {
     struct world w;
     struct ask a[1] = {0};
@@ -359,10 +408,15 @@ TEST(a_part_whose_group_splits_ends_at_the_child)
     turn(&w);
     turn(&w);
     CHECK_EVENTS(&w,
-                 "to 2: t1 g3 scan 35184372088832 v1\nto 2: t2 g4 scan 52776558133248 COUNT 10\n");
+                 "to 2: t1 g3 scan 35184372088832 COUNT 10 v1\n"
+                 "to 2: t2 g4 scan 52776558133248 COUNT 10\n");
     done(&w, 2, 1, 0, page(CURSOR(10240), "a"));
     done(&w, 2, 2, 0, page(0, "b"));
-    CHECK_EVENTS(&w, "done scan 35184372088832: *2 $14 43980465111040 *1 $1 a\n");
+    turn(&w);
+    turn(&w);
+    CHECK_EVENTS(&w, "to 3: t3 g5 scan 43980465111040 COUNT 9\n");
+    done(&w, 3, 3, 0, page(0, "c"));
+    CHECK_EVENTS(&w, "done scan 35184372088832: *2 $1 0 *2 $1 a $1 c\n");
     ask_end(a, 1);
     world_stop(&w);
 }
