@@ -1,5 +1,6 @@
 #include "command/getkeys.h"
 
+#include "command/admin/port.h"
 #include "command/words.h"
 #include "protocol/resp_writer.h"
 
@@ -84,8 +85,7 @@ void getkeys_access_of(const struct command *c,
 
 static const char *problem_of(const struct command *c, const struct bytes *args, size_t arg_count)
 {
-    bool is_known = c != NULL && (c->flags & COMMAND_REFUSED) == 0;
-    if (!is_known || (c->subcommands != NULL && arg_count > 1)) {
+    if (c == NULL || (c->subcommands != NULL && arg_count > 1)) {
         return "ERR Invalid command specified";
     }
     if (c->keys.first == 0 || (c->flags & COMMAND_PUBSUB) != 0) {
@@ -106,7 +106,7 @@ enum command_result getkeys_run(struct command_call *call)
 {
     const struct bytes *args = call->args + 2;
     size_t arg_count = call->arg_count - 2;
-    const struct command *c = command_find(args, arg_count);
+    const struct command *c = port_command(port_mode_of(call), command_find(args, arg_count));
     const char *problem = problem_of(c, args, arg_count);
     if (problem != NULL) {
         return command_fail(call, problem);

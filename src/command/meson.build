@@ -48,6 +48,7 @@ command_lib = static_library(
         'admin/introspect.c',
         'admin/latency_commands.c',
         'admin/login.c',
+        'admin/port.c',
         'admin/refused.c',
         'admin/sentinel.c',
         'admin/server.c',

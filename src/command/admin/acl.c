@@ -1,6 +1,7 @@
 /* The ACL command. The catalog carries out SETUSER and DELUSER; the others need only this node. */
 #include "acl/rights.h"
 #include "base/level.h"
+#include "command/admin/port.h"
 #include "command/argument.h"
 #include "command/help.h"
 #include "command/rights.h"
@@ -298,7 +299,7 @@ static enum command_result cat_run(struct command_call *call)
     struct members m = {.category = bytes_of_text(category)};
     buf_init(&m.replies, BUF_UNBOUNDED);
     if (call->arg_count > 2) {
-        command_each(add_members, &m);
+        port_each_command(port_mode_of(call), add_members, &m);
     }
     while (call->arg_count == 2 && rights_category(m.count) != NULL) {
         resp_write_bulk_text(&m.replies, rights_category(m.count++));

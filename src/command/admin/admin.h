@@ -7,6 +7,7 @@
 
 struct acl; /* acl/acl.h */
 struct evict_settings;
+struct node_config;
 struct tls_settings;
 
 struct command_admin {
@@ -17,6 +18,11 @@ struct command_admin {
     const char *const *listen_also;         /* further addresses, NULL-terminated; may be NULL */
     const char *data_dir;                   /* this node's data directory */
     bool has_config_file;
+    /* Only the ports for Cluster clients show these four. They are as in struct node_options. */
+    const char *const *listen_cluster;
+    const char *const *listen_cluster_tls;
+    const char *peer_listen;
+    const struct node_config *config;
     const char *log_level;          /* NULL for the default */
     const char *listen_tls;         /* the first address with TLS, or NULL */
     bool is_plain_closed;           /* `listen` is an address with TLS too. */

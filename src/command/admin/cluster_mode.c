@@ -298,43 +298,65 @@ static const char *const help_lines[] = {
     NULL,
 };
 
-#define SUBCOMMAND .container = "cluster", .section = SECTION_SERVER
-#define QUESTION(name_, handler_)                                                                  \
+#define SUBCOMMAND .container = "cluster", .section = SECTION_CLUSTER
+#define QUESTION(name_, handler_, arity_, syntax_, since_, summary_)                               \
     {                                                                                              \
-        SUBCOMMAND, .name = (name_), .handler = (handler_), .flags = COMMAND_STALE_OK              \
+        SUBCOMMAND, .name = (name_), .handler = (handler_), .flags = COMMAND_STALE_OK,             \
+                    .arity = (arity_), .syntax = (syntax_), .since = (since_),                     \
+                    .summary = (summary_)                                                          \
     }
 /* The router runs these, as it does KEYS. */
-#define SLOT_SCAN(name_, form_)                                                                    \
+#define SLOT_SCAN(name_, form_, arity_, syntax_, summary_)                                         \
     {                                                                                              \
         SUBCOMMAND, .name = (name_), .form = (form_), .policy = COMMAND_CLUSTER_SCAN,              \
-                    .flags = COMMAND_READ | COMMAND_NO_MULTI, .also_in = CATEGORY_KEYSPACE         \
+                    .flags = COMMAND_READ | COMMAND_NO_MULTI, .also_in = CATEGORY_KEYSPACE,        \
+                    .arity = (arity_), .syntax = (syntax_), .since = "3.0.0",                      \
+                    .summary = (summary_)                                                          \
     }
 /* Any node answers any read, and no slot is ever half moved, so these have nothing to change. */
 #define NO_EFFECT(name_)                                                                           \
     {                                                                                              \
-        .name = (name_), .handler = command_ok, .section = SECTION_CONNECTION,                     \
+        .name = (name_), .handler = command_ok, .section = SECTION_CLUSTER,                        \
+        .also_in = CATEGORY_CONNECTION, .arity = 1, .since = "3.0.0",                              \
+        .summary = "Do nothing, as any node runs any command",                                     \
         .flags = COMMAND_STALE_OK | COMMAND_FAST                                                   \
     }
 
 static const struct command subcommands[] = {
-    QUESTION("slots", slots_run),
-    QUESTION("shards", shards_run),
-    QUESTION("nodes", nodes_run),
-    QUESTION("info", info_run),
-    QUESTION("myid", myid_run),
-    QUESTION("myshardid", myid_run),
-    QUESTION("keyslot", keyslot_run),
-    QUESTION("links", none_run),
-    QUESTION("replicas", replicas_run),
-    QUESTION("slaves", replicas_run),
-    QUESTION("count-failure-reports", failure_reports_run),
-    SLOT_SCAN("countkeysinslot", SCAN_FORM_SLOT_COUNT),
-    SLOT_SCAN("getkeysinslot", SCAN_FORM_SLOT_KEYS),
-    {SUBCOMMAND, HELP_COMMAND(help_lines)},
+    QUESTION("slots", slots_run, 2, NULL, "3.0.0", "Get each range of slots with its nodes"),
+    QUESTION("shards", shards_run, 2, NULL, "7.0.0", "Get each shard with its slots and nodes"),
+    QUESTION("nodes", nodes_run, 2, NULL, "3.0.0", "Get a line about each node"),
+    QUESTION("info", info_run, 2, NULL, "3.0.0", "Get the state of the cluster"),
+    QUESTION("myid", myid_run, 2, NULL, "3.0.0", "Get the id of this node"),
+    QUESTION("myshardid", myid_run, 2, NULL, "7.2.0", "Get the id of this node's shard"),
+    QUESTION("keyslot", keyslot_run, 3, "name", "3.0.0", "Get the slot of a key"),
+    QUESTION("links", none_run, 2, NULL, "7.0.0", "List the links of the cluster bus"),
+    QUESTION("replicas", replicas_run, 3, "node-id", "5.0.0", "List the replicas of a master"),
+    QUESTION("slaves", replicas_run, 3, "node-id", "3.0.0", "List the replicas of a master"),
+    QUESTION("count-failure-reports",
+             failure_reports_run,
+             3,
+             "node-id",
+             "3.0.0",
+             "Count the reports that a node has failed"),
+    SLOT_SCAN("countkeysinslot", SCAN_FORM_SLOT_COUNT, 3, "slot:int", "Count the keys of a slot"),
+    SLOT_SCAN("getkeysinslot",
+              SCAN_FORM_SLOT_KEYS,
+              4,
+              "slot:int count:int",
+              "List the keys of a slot"),
+    {SUBCOMMAND, HELP_COMMAND(help_lines), .since = "5.0.0", .summary = HELP_SUMMARY},
     {.name = NULL},
 };
 
-static const struct command commands[] = {
+const struct command command_table_cluster_mode[] = {
+    {
+        .name = "cluster",
+        CONTAINER_COMMAND(subcommands),
+        .section = SECTION_CLUSTER,
+        .since = "3.0.0",
+        .summary = "A container for cluster commands",
+    },
     NO_EFFECT("asking"),
     NO_EFFECT("readonly"),
     NO_EFFECT("readwrite"),
@@ -352,8 +374,8 @@ const struct command *cluster_mode_command(const struct command *refused)
 {
     ensure((refused->flags & COMMAND_REFUSED) != 0);
     bool is_sub = command_container_role(refused) == ROLE_OF_SLOTS;
-    const struct command *own =
-        command_find_in(is_sub ? subcommands : commands, bytes_of_text(refused->name));
+    const struct command *own = command_find_in(is_sub ? subcommands : command_table_cluster_mode,
+                                                bytes_of_text(refused->name));
     if (own != NULL) {
         return own;
     }

@@ -4,6 +4,8 @@
 
 #include "command/command.h"
 
+extern const struct command command_table_cluster_mode[];
+
 /* Returns what runs on such a port in place of a refused command, which may be that itself. */
 const struct command *cluster_mode_command(const struct command *refused);
 /* Writes the error that sends a client to another node of its topology. */

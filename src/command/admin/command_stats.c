@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "command/admin/port.h"
 
 #define SLOTS_PER_ROW 4u
 
@@ -44,7 +45,7 @@ static void add_rows(void *ctx, const struct command *c)
 void command_stats_init(struct command_stats *s)
 {
     size_t count = 0;
-    command_each(count_row, &count);
+    port_each_command(PORT_CLUSTER, count_row, &count);
     ensure(count < UINT16_MAX);
     *s = (struct command_stats){.slot_count = 1};
     while (s->slot_count < count * SLOTS_PER_ROW) {
@@ -52,7 +53,7 @@ void command_stats_init(struct command_stats *s)
     }
     s->rows = mem_alloc_zero(count * sizeof *s->rows);
     s->slots = mem_alloc_zero(s->slot_count * sizeof *s->slots);
-    command_each(add_rows, s);
+    port_each_command(PORT_CLUSTER, add_rows, s);
     ensure(s->count == count);
 }
 

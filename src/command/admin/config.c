@@ -6,6 +6,7 @@
 #include "base/level.h"
 #include "command/admin/admin.h"
 #include "command/admin/clients.h"
+#include "command/admin/port.h"
 #include "command/admin/settings_table.h"
 #include "command/argument.h"
 #include "command/command.h"
@@ -156,12 +157,12 @@ static enum command_result get_run(struct command_call *call)
     if (pattern_bytes(call) > PATTERN_BYTES_MAX) {
         return command_fail(call, "ERR patterns are too long");
     }
-    for (const struct setting *s = setting_table; s->name != NULL; s++) {
+    for (const struct setting *s = NULL; (s = port_next_setting(port_mode_of(call), s)) != NULL;) {
         count += is_wanted(call, s, &name) ? 1 : 0;
     }
     resp_write_map(call->reply, call->resp, count);
     struct buf value = buf_empty(VALUE_BYTES_MAX);
-    for (const struct setting *s = setting_table; s->name != NULL; s++) {
+    for (const struct setting *s = NULL; (s = port_next_setting(port_mode_of(call), s)) != NULL;) {
         if (is_wanted(call, s, &name)) {
             buf_clear(&value, SIZE_MAX);
             setting_show(s, admin_of(call), &value);
@@ -204,7 +205,7 @@ static bool find_settings(struct command_call *call, struct pair *pairs, size_t 
 {
     for (size_t i = 0; i < count; i++) {
         struct bytes name = call->args[2 + 2 * i];
-        const struct setting *s = setting_find(name);
+        const struct setting *s = port_setting(port_mode_of(call), name);
         if (s == NULL) {
             resp_write_errorf(call->reply,
                               "ERR Unknown option or number of arguments for CONFIG SET - '%s'",

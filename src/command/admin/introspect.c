@@ -1,6 +1,7 @@
 /* COMMAND and its subcommands, answered entirely from the command table. */
 
 #include "base/glob.h"
+#include "command/admin/port.h"
 #include "command/argument.h"
 #include "command/command.h"
 #include "command/getkeys.h"
@@ -153,10 +154,9 @@ static size_t subcommand_count(const struct command *c)
 }
 
 /* Finds a command by a name such as "get" or "client|id", ignoring case. */
-static const struct command *find_full(struct bytes name)
+static const struct command *find_full(const struct command_call *call, struct bytes name)
 {
-    const struct command *c = command_by_name(name);
-    return c != NULL && is_shown(c) ? c : NULL;
+    return port_command(port_mode_of(call), command_by_name(name));
 }
 
 /* ---- one command as COMMAND INFO shows it ---------------------------------------------------- */
@@ -374,14 +374,14 @@ static void write_command(void *ctx, const struct command *c)
 
 static enum command_result command_run(struct command_call *call)
 {
-    resp_write_array(call->reply, command_count());
-    command_each(write_command, call);
+    resp_write_array(call->reply, port_command_count(port_mode_of(call)));
+    port_each_command(port_mode_of(call), write_command, call);
     return COMMAND_DONE;
 }
 
 static enum command_result count_run(struct command_call *call)
 {
-    return command_integer(call, (int64_t)command_count());
+    return command_integer(call, (int64_t)port_command_count(port_mode_of(call)));
 }
 
 /* The number of names is limited, because each short name adds kilobytes to the reply. */
@@ -404,7 +404,7 @@ static enum command_result info_run(struct command_call *call)
     }
     resp_write_array(call->reply, call->arg_count - 2);
     for (size_t i = 2; i < call->arg_count; i++) {
-        const struct command *c = find_full(call->args[i]);
+        const struct command *c = find_full(call, call->args[i]);
         if (c != NULL) {
             write_command(call, c);
         } else {
@@ -462,17 +462,17 @@ static enum command_result docs_run(struct command_call *call)
         return COMMAND_ERROR;
     }
     if (call->arg_count == 2) {
-        resp_write_map(call->reply, call->resp, command_count());
-        command_each(write_doc, call);
+        resp_write_map(call->reply, call->resp, port_command_count(port_mode_of(call)));
+        port_each_command(port_mode_of(call), write_doc, call);
         return COMMAND_DONE;
     }
     size_t known = 0; /* unknown names are left out, as Redis does */
     for (size_t i = 2; i < call->arg_count; i++) {
-        known += find_full(call->args[i]) != NULL ? 1 : 0;
+        known += find_full(call, call->args[i]) != NULL ? 1 : 0;
     }
     resp_write_map(call->reply, call->resp, known);
     for (size_t i = 2; i < call->arg_count; i++) {
-        const struct command *c = find_full(call->args[i]);
+        const struct command *c = find_full(call, call->args[i]);
         if (c != NULL) {
             write_doc(call, c);
         }
@@ -558,9 +558,9 @@ static enum command_result list_run(struct command_call *call)
     if (filter.wanted.size > PATTERN_BYTES_MAX) {
         return command_fail(call, "ERR pattern is too long");
     }
-    command_each(list_with_subcommands, &filter);
+    port_each_command(port_mode_of(call), list_with_subcommands, &filter);
     filter.is_counting = false;
     resp_write_array(call->reply, filter.count);
-    command_each(list_with_subcommands, &filter);
+    port_each_command(port_mode_of(call), list_with_subcommands, &filter);
     return COMMAND_DONE;
 }

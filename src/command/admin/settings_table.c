@@ -230,16 +230,20 @@ static void append_host(const char *address, struct buf *out)
 }
 
 /* Redis has a single port, so this lists only the hosts that share the first address's port. */
-static void show_hosts(const struct command_admin *admin, struct buf *out)
+void setting_append_hosts(const char *first, const char *const *also, struct buf *out)
 {
-    append_host(admin->listen, out);
-    const char *const *also = admin->listen_also;
+    append_host(first, out);
     for (; also != NULL && *also != NULL; also++) {
-        if (strcmp(port_of(*also), port_of(admin->listen)) == 0) {
+        if (strcmp(port_of(*also), port_of(first)) == 0) {
             buf_append_text(out, " ");
             append_host(*also, out);
         }
     }
+}
+
+static void show_hosts(const struct command_admin *admin, struct buf *out)
+{
+    setting_append_hosts(admin->listen, admin->listen_also, out);
 }
 
 static void show_port(const struct command_admin *admin, struct buf *out)

@@ -58,6 +58,8 @@ const struct setting *setting_find(struct bytes name);
 /* Returns the cluster's settings as far as this node knows them. */
 const struct evict_settings *setting_maxmemory(const struct command_admin *admin);
 
+/* Appends the value of `bind` for these addresses. `also` ends with NULL, and may be NULL. */
+void setting_append_hosts(const char *first, const char *const *also, struct buf *out);
 /* Appends the setting's value as CONFIG GET shows it. */
 void setting_show(const struct setting *s, const struct command_admin *admin, struct buf *out);
 

@@ -21,6 +21,24 @@ static const char *port_of(const char *address)
     return colon != NULL ? colon + 1 : "0";
 }
 
+static const char *address_of(const struct readings *r)
+{
+    const struct node_options *o = &r->node->options;
+    if (r->topology == NULL) {
+        return o->listen;
+    }
+    return o->listen_cluster != NULL ? o->listen_cluster[0] : o->listen_cluster_tls[0];
+}
+
+static uint32_t peers_reached(const struct cluster *c)
+{
+    uint32_t count = 0;
+    for (uint32_t n = 1; n <= c->map->node_count; n++) {
+        count += map_has_node(c->map, n) && n != c->identity.number && cluster_reaches(c, n);
+    }
+    return count;
+}
+
 static uint64_t wall_us(const struct node *node)
 {
     return node->admin.wall_us(node->admin.owner);

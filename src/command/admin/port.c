@@ -1,0 +1,136 @@
+#include "command/admin/port.h"
+
+#include "command/admin/cluster_mode.h"
+#include "config/node_config.h"
+
+/* ---- commands -------------------------------------------------------------------------------- */
+
+void port_each_command(enum port_mode mode,
+                       void (*fn)(void *ctx, const struct command *command),
+                       void *ctx)
+{
+    command_each(fn, ctx);
+    for (size_t i = 0; mode == PORT_CLUSTER && command_table_cluster_mode[i].name != NULL; i++) {
+        fn(ctx, &command_table_cluster_mode[i]);
+    }
+}
+
+size_t port_command_count(enum port_mode mode)
+{
+    size_t own = 0;
+    while (mode == PORT_CLUSTER && command_table_cluster_mode[own].name != NULL) {
+        own++;
+    }
+    return command_count() + own;
+}
+
+const struct command *port_command(enum port_mode mode, const struct command *command)
+{
+    if (mode == PORT_CLUSTER && command != NULL && (command->flags & COMMAND_REFUSED) != 0) {
+        command = cluster_mode_command(command);
+    }
+    return command != NULL && (command->flags & COMMAND_REFUSED) == 0 ? command : NULL;
+}
+
+/* ---- settings -------------------------------------------------------------------------------- */
+
+static void show_hosts(const struct command_admin *admin, struct buf *out)
+{
+    const char *const *all =
+        admin->listen_cluster != NULL ? admin->listen_cluster : admin->listen_cluster_tls;
+    setting_append_hosts(all[0], all + 1, out);
+}
+
+static void append_port(const char *address, struct buf *out)
+{
+    const char *colon = address != NULL ? strrchr(address, ':') : NULL;
+    buf_append_text(out, colon != NULL ? colon + 1 : "0");
+}
+
+static void show_port(const struct command_admin *admin, struct buf *out)
+{
+    append_port(admin->listen_cluster != NULL ? admin->listen_cluster[0] : NULL, out);
+}
+
+static void show_tls_port(const struct command_admin *admin, struct buf *out)
+{
+    append_port(admin->listen_cluster_tls != NULL ? admin->listen_cluster_tls[0] : NULL, out);
+}
+
+static void show_peer_port(const struct command_admin *admin, struct buf *out)
+{
+    append_port(admin->peer_listen, out);
+}
+
+static void show_timeout(const struct command_admin *admin, struct buf *out)
+{
+    buf_printf(out, "%u", admin->config->election_timeout_ms);
+}
+
+static void show_announced_host(const struct command_admin *admin, struct buf *out)
+{
+    buf_append_text(out, admin->config->announce_host != NULL ? admin->config->announce_host : "");
+}
+
+static void show_announced_port(const struct command_admin *admin, struct buf *out)
+{
+    buf_printf(out, "%u", admin->config->announce_ports[ENDPOINT_CLUSTER]);
+}
+
+static void show_announced_tls_port(const struct command_admin *admin, struct buf *out)
+{
+    buf_printf(out, "%u", admin->config->announce_ports[ENDPOINT_CLUSTER_TLS]);
+}
+
+#define OPTION(show_, option) .show = (show_), .hint = "it is given at the start, see " option
+#define FACT(value_, hint_) .type = SETTING_YES_NO, .value = (value_), .hint = (hint_)
+
+/* These replace the settings of the same names. */
+static const struct setting cluster_settings[] = {
+    {"bind", OPTION(show_hosts, "--listen-cluster-clients")},
+    {"port", OPTION(show_port, "--listen-cluster-clients")},
+    {"tls-port", OPTION(show_tls_port, "--listen-cluster-clients-tls")},
+    {"cluster-enabled", .change = SETTING_IMMUTABLE, .value = "yes"},
+    {"cluster-port", .change = SETTING_IMMUTABLE, .show = show_peer_port},
+    {"cluster-node-timeout", OPTION(show_timeout, "--election-timeout")},
+    {"cluster-announce-ip", OPTION(show_announced_host, "--announce-host")},
+    {"cluster-announce-port", OPTION(show_announced_port, "--announce-cluster-port")},
+    {"cluster-announce-tls-port", OPTION(show_announced_tls_port, "--announce-cluster-tls-port")},
+    {"cluster-require-full-coverage", FACT("no", "each group serves while it has a majority")},
+    {"cluster-allow-reads-when-down", FACT("no", "a read needs a majority of its group")},
+    {"cluster-allow-pubsubshard-when-down", FACT("no", "messages need a majority of the nodes")},
+    {"cluster-allow-replica-migration", FACT("yes", "replicas move by themselves")},
+    {"cluster-replica-no-failover", FACT("no", "groups elect their leaders by themselves")},
+    {"cluster-slave-no-failover", FACT("no", "groups elect their leaders by themselves")},
+};
+
+static const struct setting *find_own(enum port_mode mode, struct bytes name)
+{
+    for (size_t i = 0; mode == PORT_CLUSTER && i < COUNT_OF(cluster_settings); i++) {
+        if (bytes_equal_nocase(name, cluster_settings[i].name)) {
+            return &cluster_settings[i];
+        }
+    }
+    return NULL;
+}
+
+const struct setting *port_setting(enum port_mode mode, struct bytes name)
+{
+    const struct setting *own = find_own(mode, name);
+    return own != NULL ? own : setting_find(name);
+}
+
+const struct setting *port_next_setting(enum port_mode mode, const struct setting *s)
+{
+    if (s == NULL) {
+        return mode == PORT_CLUSTER ? cluster_settings : setting_table;
+    }
+    s = s == &cluster_settings[COUNT_OF(cluster_settings) - 1] ? setting_table : s + 1;
+    for (; s->name != NULL; s++) {
+        const struct setting *own = find_own(mode, bytes_of_text(s->name));
+        if (own == NULL || own == s) {
+            return s;
+        }
+    }
+    return NULL;
+}
