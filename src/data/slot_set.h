@@ -15,6 +15,11 @@ static inline bool slot_set_has(const struct slot_set *set, uint32_t slot)
     return (set->words[slot / SLOT_SET_WORD_BITS] >> slot % SLOT_SET_WORD_BITS & 1u) != 0;
 }
 
+static inline void slot_set_add_one(struct slot_set *set, uint32_t slot)
+{
+    set->words[slot / SLOT_SET_WORD_BITS] |= (uint64_t)1 << slot % SLOT_SET_WORD_BITS;
+}
+
 static inline void slot_set_add(struct slot_set *set, struct slot_range range)
 {
     for (uint32_t slot = range.first; slot < range.end;) {

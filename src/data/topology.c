@@ -2,8 +2,19 @@
 
 #include "base/assert.h"
 
-/* Node n's spare slot is the last of the n-th so many. Hence no group has only spare slots. */
-#define SPARE_DISTANCE (SLOT_COUNT / LIMIT_NODES)
+/* A home is the last slot of a block, so no group has only homes, and none begins with one. */
+#define BLOCK_SLOTS (SLOT_COUNT / LIMIT_NODES)
+/*
+ * These permute the blocks, so that homes are spread over the groups. Those of three founders lie
+ * in the slots that they get anyway, with one group and with sixteen.
+ */
+#define HOME_FACTOR 141u
+#define HOME_OFFSET 93u
+_Static_assert(LIMIT_NODES == 256, "all builds agree on the homes");
+
+/* Stand-ins that last longer than this after a start are no part of it. */
+#define FOUNDING_US ((uint64_t)30 * SECOND_US)
+#define EPOCH_MAX ((uint64_t)1 << 62)
 
 /* ---- masters --------------------------------------------------------------------------------- */
 
@@ -38,9 +49,6 @@ static void set_master(const struct topology *t,
                        uint32_t master,
                        bool is_first_choice)
 {
-    if (part->master == t->self || master == t->self) {
-        part->announced_until_us = t->now_us + TOPOLOGY_OVERLAP_US + t->news_us;
-    }
     if (master != part->master || part->is_first_choice != is_first_choice) {
         part->master = master;
         part->is_first_choice = is_first_choice;
@@ -83,38 +91,6 @@ void topology_place(struct topology *t,
     set_master(t, g, master, master == leader);
 }
 
-static void finish_part(struct topology *t,
-                        const struct topology_part *part,
-                        struct slot_range range)
-{
-    t->nodes[part->master].has_spare = false;
-    if (part->master == t->self) {
-        slot_set_add(&t->own, range);
-    }
-    if (t->now_us < part->announced_until_us) {
-        slot_set_add(&t->announced, range);
-    }
-}
-
-void topology_finish(struct topology *t)
-{
-    t->own = t->announced = (struct slot_set){{0}};
-    for (uint32_t n = 1; n <= t->node_count; n++) {
-        t->nodes[n].has_spare = t->nodes[n].is_listed && !t->nodes[n].is_leaving;
-    }
-    for (uint32_t group = 1; group <= t->slots->group_count; group++) {
-        ensure(t->is_spread != is_listed(t, t->groups[group].master));
-        finish_part(t, &t->groups[group], t->slots->ranges[group]);
-    }
-    for (uint32_t band = 0; band < BAND_COUNT; band++) {
-        uint16_t first = (uint16_t)(band * BAND_SLOTS);
-        if (!t->is_spread) {
-            set_master(t, &t->bands[band], 0, false);
-        }
-        finish_part(t, &t->bands[band], (struct slot_range){first, (uint16_t)(first + BAND_SLOTS)});
-    }
-}
-
 uint64_t topology_own_bands(const struct topology *t)
 {
     uint64_t bands = 0;
@@ -124,73 +100,184 @@ uint64_t topology_own_bands(const struct topology *t)
     return bands;
 }
 
-/* Returns the node that is shown with this slot as its spare one, or 0. */
-static uint32_t spare_holder(const struct topology *t, uint32_t slot)
+/* ---- ranges ---------------------------------------------------------------------------------- */
+
+/* Returns the node that is shown with this slot as its home, or 0. */
+static uint32_t resident(const struct topology *t, uint32_t slot)
 {
-    uint32_t node = (slot + 1) / SPARE_DISTANCE;
-    return (slot + 1) % SPARE_DISTANCE == 0 && t->nodes[node].has_spare ? node : 0;
+    uint32_t block = slot / BLOCK_SLOTS;
+    uint32_t node = 1 + (t->has_homes ? (block * HOME_FACTOR + HOME_OFFSET) % LIMIT_NODES : block);
+    if ((slot + 1) % BLOCK_SLOTS != 0 || !is_listed(t, node)) {
+        return 0;
+    }
+    bool is_shown = t->nodes[node].has_parts ? t->has_homes : !t->nodes[node].is_leaving;
+    return is_shown ? node : 0;
+}
+
+static void list_ranges(const struct topology *t, bool with_homes, struct topology_ranges *out)
+{
+    out->count = 0;
+    for (uint32_t slot = 0, end = 0; slot < SLOT_COUNT; slot = end) {
+        uint32_t home = slot | (BLOCK_SLOTS - 1);
+        uint32_t master = with_homes ? resident(t, slot) : 0;
+        master = master != 0 ? master : topology_part_of(t, slot)->master;
+        end = slot == home ? slot + 1 : MIN(home, t->slots->ranges[t->slots->owners[slot]].end);
+        ensure(is_listed(t, master));
+        if (slot == 0 || master != out->items[out->count - 1].master) {
+            ensure(out->count < TOPOLOGY_RANGES_MAX);
+            out->items[out->count++] =
+                (struct topology_range){.first = (uint16_t)slot, .master = (uint16_t)master};
+        }
+        out->items[out->count - 1].last = (uint16_t)(end - 1);
+    }
 }
 
 void topology_ranges(const struct topology *t, struct topology_ranges *out)
 {
-    uint32_t before = 0;
-    out->count = 0;
-    for (uint16_t slot = 0; slot < SLOT_COUNT; slot++) {
-        uint32_t holder = spare_holder(t, slot);
-        uint32_t master = holder != 0 ? holder : topology_part_of(t, slot)->master;
-        ensure(master != 0);
-        if (master != before) {
-            ensure(out->count < TOPOLOGY_RANGES_MAX);
-            out->items[out->count++] =
-                (struct topology_range){.first = slot, .master = (uint16_t)master};
+    list_ranges(t, true, out);
+}
+
+/* ---- changes --------------------------------------------------------------------------------- */
+
+/* The time keeps epochs rising across a restart of all nodes, and the remainder names the node. */
+static void raise_epoch(struct topology *t, uint32_t node)
+{
+    t->epoch = MAX(t->epoch / LIMIT_NODES + 1, t->time_ms) * LIMIT_NODES + node - 1;
+    t->nodes[node].epoch = t->epoch;
+}
+
+bool topology_merge_epoch(struct topology *t, uint32_t node, uint64_t epoch)
+{
+    if (epoch > EPOCH_MAX || (epoch != 0 && epoch % LIMIT_NODES != node - 1)) {
+        return false;
+    }
+    t->nodes[node].epoch = MAX(t->nodes[node].epoch, epoch);
+    t->epoch = MAX(t->epoch, epoch);
+    return true;
+}
+
+static void note_changes(struct topology *t)
+{
+    uint64_t epoch_before = t->epoch;
+    t->own = (struct slot_set){{0}};
+    t->changed_us = t->now_us;
+    for (uint32_t slot = 0, i = 0; slot < SLOT_COUNT; slot++) {
+        i += slot > t->ranges.items[i].last ? 1 : 0;
+        uint32_t master = t->ranges.items[i].master;
+        struct topology_slot *s = &t->by_slot[slot];
+        if (master == t->self) {
+            slot_set_add_one(&t->own, slot);
+        } else if (s->master == t->self) {
+            slot_set_add_one(&t->departed, slot);
+            s->lost_us = t->now_us;
         }
-        out->items[out->count - 1].last = slot;
-        before = master;
+        if (s->master != master) {
+            s->master = master;
+            s->changed_us = t->now_us;
+            if (t->nodes[master].epoch <= epoch_before) {
+                raise_epoch(t, master);
+            }
+        }
     }
 }
+
+static void choose_announced(struct topology *t)
+{
+    struct slot_set before = t->announced;
+    t->announced = t->own;
+    t->overlap_end_us = 0;
+    for (uint32_t slot = 0; (slot = slot_set_next(&before, slot)) < SLOT_COUNT; slot++) {
+        uint64_t end_us = t->by_slot[slot].lost_us + TOPOLOGY_OVERLAP_US + t->news_us;
+        if (slot_set_has(&t->own, slot)) {
+            continue;
+        }
+        slot_set_add_one(t->now_us < end_us ? &t->announced : &t->departed, slot);
+        if (t->now_us < end_us && (t->overlap_end_us == 0 || end_us < t->overlap_end_us)) {
+            t->overlap_end_us = end_us;
+        }
+    }
+}
+
+static void note_parts(struct topology *t)
+{
+    t->counted = (struct slot_set){{0}};
+    for (uint32_t n = 1; n <= t->node_count; n++) {
+        t->nodes[n].has_parts = false;
+    }
+    for (uint32_t group = 1; group <= t->slots->group_count; group++) {
+        t->nodes[t->groups[group].master].has_parts = true;
+        if (t->groups[group].master == t->self) {
+            slot_set_add(&t->counted, t->slots->ranges[group]);
+        }
+    }
+    for (uint32_t band = 0; band < BAND_COUNT; band++) {
+        if (!t->is_spread) {
+            set_master(t, &t->bands[band], 0, false);
+        }
+        t->nodes[t->bands[band].master].has_parts = true;
+    }
+}
+
+static bool has_stand_ins(const struct topology *t)
+{
+    const struct topology_part *parts = t->is_spread ? t->bands : t->groups + 1;
+    for (uint32_t i = 0; i < (t->is_spread ? BAND_COUNT : t->slots->group_count); i++) {
+        if (!parts[i].is_first_choice) {
+            return true;
+        }
+    }
+    return !t->has_homes;
+}
+
+/* Founders stand in for each other until they have a level, leaders and each other's addresses. */
+static void settle(struct topology *t)
+{
+    if (t->why_down == NULL && t->settled_us == 0) {
+        t->settled_us = t->now_us + FOUNDING_US;
+    }
+    if (t->now_us + TOPOLOGY_SETTLED_US < t->settled_us && !has_stand_ins(t)) {
+        t->settled_us = t->now_us + TOPOLOGY_SETTLED_US;
+    }
+}
+
+void topology_finish(struct topology *t)
+{
+    struct topology_ranges ranges;
+    note_parts(t);
+    /* An older build lists the keys of a spare slot at the master of its group. */
+    list_ranges(t, t->has_homes, &ranges);
+    size_t size = ranges.count * sizeof ranges.items[0];
+    bool has_changed = memcmp(ranges.items, t->ranges.items, size) != 0;
+    if (has_changed) {
+        t->ranges.count = ranges.count;
+        memcpy(t->ranges.items, ranges.items, size);
+        note_changes(t);
+    }
+    if (has_changed || (t->overlap_end_us != 0 && t->now_us >= t->overlap_end_us)) {
+        choose_announced(t);
+        t->has_departed = slot_set_next(&t->departed, 0) < SLOT_COUNT;
+    }
+    settle(t);
+}
+
+/* ---- clients with an old map ----------------------------------------------------------------- */
 
 uint32_t topology_redirect(const struct topology *t, uint16_t slot)
 {
     const struct topology_part *g = topology_part_of(t, slot);
+    uint64_t since_us = MAX(g->since_us, t->by_slot[slot].changed_us);
     bool is_settled =
-        g->is_first_choice && t->now_us >= g->since_us + TOPOLOGY_SETTLED_US + t->news_us;
-    return g->master != t->self && is_settled && spare_holder(t, slot) == 0 ? g->master : 0;
+        g->is_first_choice && t->now_us >= since_us + TOPOLOGY_SETTLED_US + t->news_us;
+    return g->master != t->self && is_settled && resident(t, slot) == 0 ? g->master : 0;
 }
 
-/* ---- the slots of SCANs ---------------------------------------------------------------------- */
-
-static uint32_t first_tag(const struct topology *t)
+/* A node stands in for all others at its start, and has forgotten what it had before that. */
+bool topology_is_former(const struct topology *t, uint16_t slot)
 {
-    return 1 + t->start_number % TOPOLOGY_SCAN_STARTS * TOPOLOGY_SCANS;
-}
-
-uint8_t topology_scan_begin(struct topology *t)
-{
-    struct topology_scan *chosen = t->scans;
-    bool is_same = false;
-    for (struct topology_scan *s = t->scans; s < t->scans + TOPOLOGY_SCANS && !is_same; s++) {
-        is_same = memcmp(&s->slots, &t->own, sizeof t->own) == 0;
-        if (is_same || s->kept_until_us < chosen->kept_until_us) {
-            chosen = s;
-        }
+    uint64_t lost_us = t->by_slot[slot].lost_us;
+    if (t->settled_us == 0) {
+        return t->has_restarted;
     }
-    if (!is_same && t->now_us < chosen->kept_until_us) {
-        return 0;
-    }
-    chosen->slots = t->own;
-    chosen->kept_until_us = t->now_us + TOPOLOGY_SCAN_KEPT_US;
-    return (uint8_t)(first_tag(t) + (uint32_t)(chosen - t->scans));
-}
-
-const struct slot_set *topology_scan_slots(struct topology *t, uint8_t tag)
-{
-    if (tag < first_tag(t) || tag >= first_tag(t) + TOPOLOGY_SCANS) {
-        return NULL;
-    }
-    struct topology_scan *s = &t->scans[tag - first_tag(t)];
-    if (s->kept_until_us == 0) {
-        return NULL;
-    }
-    s->kept_until_us = t->now_us + TOPOLOGY_SCAN_KEPT_US;
-    return &s->slots;
+    return (t->has_restarted || lost_us >= t->settled_us) &&
+           t->now_us < MAX(lost_us, t->settled_us) + TOPOLOGY_FORMER_US;
 }

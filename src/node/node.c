@@ -484,8 +484,6 @@ static enum status start_server(struct node *node, struct error *error)
         .peer_address = node->cluster.profile.peer[0] != '\0' ? node->cluster.profile.peer : NULL,
         .is_plain_closed = node->options.config.is_plain_closed,
         .tls = node->tls,
-        .cluster = node_topology_create(node, false),
-        .cluster_tls = node_topology_create(node, true),
         .zookeeper.listen = node->options.listen_zookeeper,
         .zookeeper.listen_tls = node->options.listen_zookeeper_tls,
         .zookeeper.timeouts.min_ms = node->options.config.zookeeper_timeout_min_ms,
@@ -495,6 +493,7 @@ static enum status start_server(struct node *node, struct error *error)
         .zookeeper.node = node->cluster.identity.number,
         .siblings = node->options.siblings,
     };
+    node_topology_create(node, &ports);
     struct server_options options = {
         .buffer_memory = node->options.config.buffer_memory,
         .txn = node->txn,

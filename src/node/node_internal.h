@@ -145,6 +145,7 @@ struct node {
     struct notify *znode_feed;
     struct slot_table znode_slots;  /* has only group 1, which keeps ZooKeeper's tree for good */
     struct topology *topologies[2]; /* at [is_tls]; NULL without such a port for Cluster clients */
+    struct epoch_channel *epoch_channel; /* node_topology.c */
     struct server server;
     struct front front;
 
@@ -305,7 +306,7 @@ void node_recency_create(struct node *node);
 void node_recency_share(struct node *node, uint32_t number);
 
 /* node_topology.c: what clients in Cluster mode are told. */
-struct front_cluster_ports node_topology_create(struct node *node, bool is_tls);
+void node_topology_create(struct node *node, struct front_options *ports);
 void node_topology_flush(struct node *node);
 void node_topology_destroy(struct node *node);
 

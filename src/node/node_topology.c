@@ -1,4 +1,5 @@
 /* This file keeps the topologies of the ports for Cluster clients up to date. */
+#include "base/codec.h"
 #include "base/level.h"
 #include "base/mem.h"
 #include "data/topology.h"
@@ -7,10 +8,62 @@
 
 /* Redirects and key events go by a topology of at most this age. Questions renew it. */
 #define UPDATE_US ((uint64_t)100 * MS_US)
+/* A subscriber of a shard channel should lose it here before it can find the new master. */
+#define UPDATE_SHARDED_US ((uint64_t)5 * MS_US)
 /* All nodes hear of a new leader or map within so many round trips. */
 #define NEWS_TRIPS 2u
+#define EPOCHS_BYTES 18u
 
 _Static_assert(ADDRESS_BYTES == MAP_WORD_BYTES, "an endpoint fits");
+
+struct epoch_channel {
+    struct channel channel;
+    struct node *node;
+    /* This is the sum of the two epochs that a node was last sent, at [is_tls][node]. */
+    uint64_t told[2][LIMIT_NODES + 1];
+};
+
+/* ---- epochs (SLOTS-8) ------------------------------------------------------------------------ */
+
+static enum status on_epochs(struct channel *channel, uint32_t sender, struct bytes message)
+{
+    const struct node *node = container_of(channel, struct epoch_channel, channel)->node;
+    struct decoder d = decoder_of(message);
+    (void)decode_u8(&d);
+    struct topology *t = node->topologies[decode_bool(&d)];
+    uint64_t theirs = decode_u64(&d);
+    uint64_t ours = decode_u64(&d);
+    if (!decoder_is_done(&d) || !channel_is_up(channel, sender)) {
+        return STATUS_MALFORMED;
+    }
+    bool is_valid = t == NULL || (topology_merge_epoch(t, sender, theirs) &&
+                                  topology_merge_epoch(t, t->self, ours));
+    return is_valid ? STATUS_OK : STATUS_MALFORMED;
+}
+
+static void on_connected(struct channel *channel, uint32_t node)
+{
+    struct epoch_channel *e = container_of(channel, struct epoch_channel, channel);
+    e->told[false][node] = e->told[true][node] = 0;
+}
+
+static void tell_epochs(struct epoch_channel *e, const struct topology *t, bool is_tls)
+{
+    for (uint32_t n = 1; n <= e->channel.last; n++) {
+        uint64_t sum = t->nodes[t->self].epoch + t->nodes[n].epoch;
+        if (sum == e->told[is_tls][n]) {
+            continue;
+        }
+        uint8_t message[EPOCHS_BYTES] = {MESSAGE_EPOCHS, is_tls};
+        put_u64_le(message + 2, t->nodes[t->self].epoch);
+        put_u64_le(message + 2 + sizeof(uint64_t), t->nodes[n].epoch);
+        if (channel_send(&e->channel, n, bytes_of(message, sizeof message), (struct bytes){0})) {
+            e->told[is_tls][n] = sum;
+        }
+    }
+}
+
+/* ---- updates --------------------------------------------------------------------------------- */
 
 static void list_nodes(const struct node *node, struct topology *t)
 {
@@ -20,9 +73,9 @@ static void list_nodes(const struct node *node, struct topology *t)
     for (uint32_t n = 1; n <= t->node_count; n++) {
         struct topology_node *row = &t->nodes[n];
         const struct map_node *mapped = map_node(c->map, n);
-        bool has_port = cluster_endpoint(c, n, kind, row->address);
-        row->is_listed = n == t->self || (has_port && cluster_serves(c, n));
-        if (n == t->self && !has_port) {
+        row->has_port = cluster_endpoint(c, n, kind, row->address);
+        row->is_listed = n == t->self || (row->has_port && cluster_serves(c, n));
+        if (n == t->self && !row->has_port) {
             t->why_down = "the node has been removed";
         }
         row->is_leaving = mapped->state != MAP_MEMBER;
@@ -54,9 +107,14 @@ static void place(const struct node *node, struct topology *t, uint32_t group)
 static void update(struct topology *t)
 {
     const struct node *node = t->owner;
-    t->now_us = env_now_us(node->env);
+    uint64_t now_us = env_now_us(node->env);
+    if (t->now_us != 0 && now_us >= t->now_us + TOPOLOGY_SETTLED_US) {
+        t->woke_us = now_us;
+    }
+    t->now_us = MAX(now_us, t->now_us + 1);
+    t->time_ms = env_time_ms(node->env);
     t->news_us = env_patience_ms(node->env, 0, NEWS_TRIPS) * MS_US;
-    t->epoch = node->cluster.map->epoch;
+    t->has_homes = node->cluster.level >= LEVEL_HOSTS;
     t->why_down = node_why_not_ready(node);
     t->is_spread = node->slots.group_count == 1 && node->cluster.level >= LEVEL_PIPELINES;
     list_nodes(node, t);
@@ -64,9 +122,12 @@ static void update(struct topology *t)
         place(node, t, g);
     }
     topology_finish(t);
+    if (node->cluster.state < NODE_STATE_CLOSING) {
+        tell_epochs(node->epoch_channel, t, t == node->topologies[true]);
+    }
 }
 
-struct front_cluster_ports node_topology_create(struct node *node, bool is_tls)
+static struct front_cluster_ports create_port(struct node *node, bool is_tls)
 {
     const char *const *listen =
         is_tls ? node->options.listen_cluster_tls : node->options.listen_cluster;
@@ -77,25 +138,55 @@ struct front_cluster_ports node_topology_create(struct node *node, bool is_tls)
     t->slots = &node->slots;
     t->self = node->cluster.identity.number;
     t->start_number = node->cluster.identity.start_number;
+    t->has_restarted = t->start_number % MAP_TENANCY_STARTS > 1;
+    t->has_joined = node->cluster.identity.has_joined;
     t->update = update;
     t->owner = node;
     node->topologies[is_tls] = t;
     return (struct front_cluster_ports){.listen = listen, .topology = t};
 }
 
+void node_topology_create(struct node *node, struct front_options *ports)
+{
+    static const struct channel_protocol protocol = {
+        .kind = MESSAGE_EPOCHS,
+        .class = PEER_NEWS,
+        .level = LEVEL_HOSTS,
+        .connected = on_connected,
+        .received = on_epochs,
+    };
+    node->epoch_channel = mem_alloc_zero(sizeof *node->epoch_channel);
+    node->epoch_channel->node = node;
+    channel_init(&node->epoch_channel->channel, &node->channels, &protocol);
+    ports->cluster = create_port(node, false);
+    ports->cluster_tls = create_port(node, true);
+}
+
 void node_topology_flush(struct node *node)
 {
     for (size_t i = 0; i < COUNT_OF(node->topologies); i++) {
         struct topology *t = node->topologies[i];
-        if (t != NULL && node->cluster.state < NODE_STATE_CLOSING &&
-            env_now_us(node->env) >= t->now_us + UPDATE_US) {
+        if (t == NULL || node->cluster.state >= NODE_STATE_CLOSING) {
+            continue;
+        }
+        bool is_sharded = pubsub_topic_count(node->pubsub, TOPIC_SHARD_CHANNEL) > 0;
+        if (env_now_us(node->env) >= t->now_us + (is_sharded ? UPDATE_SHARDED_US : UPDATE_US)) {
             update(t);
+        }
+        if (t->has_departed) {
+            pubsub_evict(node->pubsub, &t->announced, &t->departed);
+            t->departed = (struct slot_set){{0}};
+            t->has_departed = false;
         }
     }
 }
 
 void node_topology_destroy(struct node *node)
 {
+    if (node->epoch_channel != NULL) {
+        channel_deinit(&node->epoch_channel->channel);
+        mem_free(node->epoch_channel);
+    }
     mem_free(node->topologies[false]);
     mem_free(node->topologies[true]);
 }

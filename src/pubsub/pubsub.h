@@ -43,6 +43,8 @@ struct pubsub_events {
     bool (*deliver)(struct subscriber *s, struct buf *frame);
     /* The subscriber may have missed a message. It gets no more, and must be disconnected. */
     void (*disconnect)(struct subscriber *s);
+    /* pubsub_evict has ended one of its subscriptions. */
+    void (*evicted)(struct subscriber *s);
 };
 
 struct pubsub_options {
@@ -84,6 +86,11 @@ void pubsub_unsubscribe(struct pubsub *p, struct subscriber *s, struct topic_nam
  * to them, but `s` is free at once. `p` may be NULL if there are none.
  */
 void pubsub_leave(struct pubsub *p, struct subscriber *s);
+/*
+ * Sends sunsubscribe for the shard channels of these slots, now or from the work queue. It concerns
+ * only the subscribers whose field `slots` is `whose`.
+ */
+void pubsub_evict(struct pubsub *p, const struct slot_set *whose, const struct slot_set *slots);
 
 static inline bool subscriber_is_active(const struct subscriber *s)
 {

@@ -94,6 +94,7 @@ enum job_type {
     JOB_RECORDS,     /* Deliver the messages of `node`, and note its interest. */
     JOB_FORGET,      /* Forget all interest of `node`. */
     JOB_LEAVE,       /* End the subscriptions of `leaver`, and free it. */
+    JOB_EVICT,       /* Carry out `eviction`, and free it. */
     JOB_ACKNOWLEDGE, /* Acknowledge `position` to `node`, if `connection` still stands. */
     JOB_WAIT,        /* Let `waiter` begin to wait for the other nodes. */
 };
@@ -105,6 +106,7 @@ struct job {
     struct buf records;
     size_t taken; /* bytes of `records` that are done */
     struct subscriptions *leaver;
+    struct eviction *eviction;
     struct pubsub_waiter *waiter;
     uint64_t position;
     uint64_t connection;
@@ -147,7 +149,7 @@ struct pubsub {
     struct list waiters;
     struct work_queue work_queue;
     struct fan_out fan_out;
-    struct topic *unforgotten; /* A JOB_FORGET that has begun goes on here. Otherwise it is NULL. */
+    struct topic *unforgotten; /* A job that walks all topics goes on here. Otherwise it is NULL. */
     struct env_timer again;    /* forces another turn */
     struct env_timer tick;
     uint64_t concerns_all; /* the position after the last record that was no message */
@@ -246,6 +248,7 @@ static inline uint32_t topic_count_at(const struct topic *t, uint32_t node)
 /* subscribers.c */
 /* Ends one subscription of a subscriber that has left. Returns false after the last. */
 bool subscribers_end_next(struct pubsub *p, struct subscriptions *all);
+bool subscribers_evict_next(struct pubsub *p, struct eviction *eviction);
 /* These return the steps that they have taken. The second goes on with the fan-out of the first. */
 uint64_t subscribers_deliver(struct pubsub *p, struct topic_name channel, struct bytes text);
 uint64_t subscribers_deliver_more(struct pubsub *p);

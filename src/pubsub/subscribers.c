@@ -404,6 +404,84 @@ uint64_t pubsub_deliver_here(struct pubsub *p,
     return deliver_to_all(p, (struct topic_name){TOPIC_CHANNEL, channel}, text, &key);
 }
 
+/* ---- evicting (SLOTS-10) --------------------------------------------------------------------- */
+
+struct eviction {
+    const struct slot_set *whose;
+    struct slot_set slots;
+    bool has_begun;
+};
+
+void pubsub_evict(struct pubsub *p, const struct slot_set *whose, const struct slot_set *slots)
+{
+    if (p->topic_counts[TOPIC_SHARD_CHANNEL] > 0) {
+        struct eviction *eviction = mem_alloc(sizeof *eviction);
+        *eviction = (struct eviction){.whose = whose, .slots = *slots};
+        work_queue_add(p, (struct job){.type = JOB_EVICT, .eviction = eviction});
+    }
+}
+
+static void evict(struct pubsub *p, struct subscription *subscription)
+{
+    struct subscriptions *all = subscription->pair.owner;
+    struct subscriber *s = all->subscriber;
+    if (all->reserved_count > 0) {
+        disconnect(p, all); /* It is amid a command, which relies on its subscriptions. */
+        return;
+    }
+    resp_write_push(&p->frame, 3, 3);
+    resp_write_bulk_text(&p->frame, "sunsubscribe");
+    resp_write_bulk(&p->frame, subscription->pair.topic->id.name);
+    resp_write_integer(&p->frame, (int64_t)all->counts[TOPIC_SHARD_CHANNEL] - 1);
+    p->work_queue.steps += PUBSUB_INTEREST_STEPS + p->frame.size;
+    if (!p->options.events->deliver(s, &p->frame)) {
+        list_remove(&all->link);
+    }
+    buf_clear(&p->frame, PUBSUB_BYTES_KEPT);
+    if (!end(p, subscription)) {
+        s->all = NULL;
+    }
+    p->options.events->evicted(s);
+}
+
+/* Returns false if some are left for a later step. Otherwise the topic may have been freed. */
+static bool evict_from(struct pubsub *p, struct topic *t, const struct slot_set *whose)
+{
+    struct list *next = t->subscriptions.next;
+    uint32_t evicted = 0;
+    for (uint32_t left = topic_count_at(t, p->options.node); left > 0; left--) {
+        struct subscription *subscription = container_of(next, struct subscription, topic_link);
+        const struct subscriptions *all = subscription->pair.owner;
+        next = next->next;
+        p->work_queue.steps += PUBSUB_VISIT_STEPS;
+        if (!list_is_empty(&all->link) && all->subscriber->slots == whose) {
+            if (evicted++ == PUBSUB_FAN_OUT) {
+                return false;
+            }
+            evict(p, subscription);
+        }
+    }
+    return true;
+}
+
+bool subscribers_evict_next(struct pubsub *p, struct eviction *eviction)
+{
+    struct topic *t = eviction->has_begun ? p->unforgotten : topic_after(p, NULL);
+    if (t == NULL) {
+        mem_free(eviction);
+        return false;
+    }
+    eviction->has_begun = true;
+    p->unforgotten = topic_after(p, t);
+    p->work_queue.steps += t->id.name.size;
+    if (t->id.kind == TOPIC_SHARD_CHANNEL &&
+        slot_set_has(&eviction->slots, slot_of_key(t->id.name)) &&
+        !evict_from(p, t, eviction->whose)) {
+        p->unforgotten = t;
+    }
+    return true;
+}
+
 /* ---- announcing ------------------------------------------------------------------------------ */
 
 /* Each pattern has the whole budget of steps, because the channel's name is short. */

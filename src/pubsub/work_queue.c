@@ -66,6 +66,8 @@ static bool step(struct pubsub *p, struct job *job)
         return topics_forget_next(p, job->node);
     case JOB_LEAVE:
         return subscribers_end_next(p, job->leaver);
+    case JOB_EVICT:
+        return subscribers_evict_next(p, job->eviction);
     case JOB_ACKNOWLEDGE:
         links_acknowledge(p, job);
         return false;
@@ -161,6 +163,7 @@ void work_queue_deinit(struct pubsub *p)
         struct job *job = job_of(link);
         while (job->type == JOB_LEAVE && step(p, job)) {
         }
+        mem_free(job->eviction);
         job_destroy(&p->work_queue, job);
     }
 }

@@ -59,7 +59,7 @@ class Masters(Members):
 
     def master_of(self, slot: int) -> Member:
         rows = self.call(self.masters()[0], "CLUSTER", "SLOTS")
-        port = next(master[1] for first, last, master in rows if first <= slot <= last)
+        port = next(master[1] for first, last, master, *_ in rows if first <= slot <= last)
         return next(node for node in self.nodes if self.ports[node] == port)
 
 

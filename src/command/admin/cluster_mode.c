@@ -15,6 +15,39 @@
 
 #define TEXT_BYTES_MAX MIB
 
+static bool begins_with(const struct buf *name, const char *prefix)
+{
+    size_t size = strlen(prefix);
+    return name->size >= size && memcmp(name->data, prefix, size) == 0;
+}
+
+bool cluster_mode_has_habit(const struct client *client, enum cluster_habit habit)
+{
+    static const struct {
+        const char *name; /* begins its CLIENT SETINFO, or the name that it gives a connection */
+        unsigned habits;
+    } libraries[] = {
+        {"Glide", HABIT_MULTIPLEXES},
+        {"go-redis", HABIT_NEEDS_CLOSE},
+        {"ioredis", HABIT_MULTIPLEXES | HABIT_NEEDS_CLOSE},
+        {"iovalkey", HABIT_MULTIPLEXES | HABIT_NEEDS_CLOSE},
+        {"jedis", HABIT_ROUTES_BY_TAG},
+        {"Lettuce", HABIT_MULTIPLEXES},
+        {"node-redis", HABIT_MULTIPLEXES},
+        {"phpredis", HABIT_NEEDS_REPLICAS},
+        {"rueidis", HABIT_MULTIPLEXES},
+        {"SE.Redis", HABIT_MULTIPLEXES},
+    };
+    const struct buf *name = client->library_name.size > 0 ? &client->library_name : &client->name;
+    for (size_t i = 0; i < COUNT_OF(libraries); i++) {
+        if (begins_with(name, libraries[i].name)) {
+            return (libraries[i].habits & habit) != 0;
+        }
+    }
+    /* A client that does not say what it is may be phpredis. */
+    return habit == HABIT_NEEDS_REPLICAS && client->library_name.size == 0 && client->resp == 2;
+}
+
 struct host_and_port {
     struct bytes host;
     uint16_t port;
@@ -60,7 +93,7 @@ struct layout {
     const struct topology *topology;
     struct topology_ranges ranges;
     uint32_t range_counts[LIMIT_NODES + 1];
-    uint32_t listed;
+    uint32_t known;   /* nodes with the port, also those that have failed */
     uint32_t masters; /* listed nodes that have slots */
 };
 
@@ -72,7 +105,7 @@ static void lay_out(const struct command_call *call, struct layout *out)
         out->range_counts[out->ranges.items[i].master]++;
     }
     for (uint32_t n = 1; n <= out->topology->node_count; n++) {
-        out->listed += out->topology->nodes[n].is_listed ? 1 : 0;
+        out->known += out->topology->nodes[n].has_port ? 1 : 0;
         out->masters += out->range_counts[n] > 0 ? 1 : 0;
     }
 }
@@ -91,21 +124,25 @@ static enum command_result describe(struct command_call *call,
     return COMMAND_DONE;
 }
 
+/* No other node can be listed as a replica, because each is a master (SLOTS-11). */
 static void write_slots(struct command_call *call, const struct layout *l)
 {
+    size_t copies = cluster_mode_has_habit(call->client, HABIT_NEEDS_REPLICAS) ? 2 : 1;
     struct buf *out = call->reply;
     resp_write_array(out, l->ranges.count);
     for (uint32_t i = 0; i < l->ranges.count; i++) {
         struct topology_range range = l->ranges.items[i];
         struct host_and_port a = address_of(call->client, range.master);
-        resp_write_array(out, 3);
+        resp_write_array(out, 2 + copies);
         resp_write_integer(out, range.first);
         resp_write_integer(out, range.last);
-        resp_write_array(out, 4);
-        resp_write_bulk(out, a.host);
-        resp_write_integer(out, a.port);
-        resp_write_bulk_text(out, l->topology->nodes[range.master].id.text);
-        resp_write_map(out, call->resp, 0);
+        for (size_t copy = 0; copy < copies; copy++) {
+            resp_write_array(out, 4);
+            resp_write_bulk(out, a.host);
+            resp_write_integer(out, a.port);
+            resp_write_bulk_text(out, l->topology->nodes[range.master].id.text);
+            resp_write_map(out, call->resp, 0);
+        }
     }
 }
 
@@ -131,14 +168,14 @@ static void write_shard(struct command_call *call, const struct layout *l, uint3
     resp_field_bulk(out, "endpoint", a.host);
     resp_field_text(out, "role", "master");
     resp_field_integer(out, "replication-offset", 0);
-    resp_field_text(out, "health", "online");
+    resp_field_text(out, "health", l->topology->nodes[node].is_listed ? "online" : "fail");
 }
 
 static void write_shards(struct command_call *call, const struct layout *l)
 {
-    resp_write_array(call->reply, l->listed);
+    resp_write_array(call->reply, l->known);
     for (uint32_t n = 1; n <= l->topology->node_count; n++) {
-        if (l->topology->nodes[n].is_listed) {
+        if (l->topology->nodes[n].has_port) {
             write_shard(call, l, n);
         }
     }
@@ -151,13 +188,16 @@ static void append_node(const struct client *client,
                         struct buf *text)
 {
     struct host_and_port a = address_of(client, node);
-    buf_printf(text, "%s ", l->topology->nodes[node].id.text);
+    const struct topology_node *row = &l->topology->nodes[node];
+    buf_printf(text, "%s ", row->id.text);
     buf_append_bytes(text, a.host);
     buf_printf(text,
-               ":%u@0 %s - 0 0 %" PRIu32 " connected",
+               ":%u@0 %smaster%s - 0 0 %" PRIu64 " %s",
                (unsigned)a.port,
-               node == l->topology->self ? "myself,master" : "master",
-               l->topology->epoch);
+               node == l->topology->self ? "myself," : "",
+               row->is_listed ? "" : ",fail",
+               row->epoch,
+               row->is_listed ? "connected" : "disconnected");
     for (uint32_t i = 0; i < l->ranges.count; i++) {
         struct topology_range range = l->ranges.items[i];
         if (range.master == node && range.first == range.last) {
@@ -173,7 +213,7 @@ static void write_nodes(struct command_call *call, const struct layout *l)
 {
     struct buf text = buf_empty(TEXT_BYTES_MAX);
     for (uint32_t n = 1; n <= l->topology->node_count; n++) {
-        if (l->topology->nodes[n].is_listed) {
+        if (l->topology->nodes[n].has_port) {
             append_node(call->client, l, n, &text);
         }
     }
@@ -203,16 +243,16 @@ static enum command_result info_run(struct command_call *call)
     bool is_up = l.topology->why_down == NULL;
     const struct {
         const char *name;
-        uint32_t value;
+        uint64_t value;
     } fields[] = {
         {"cluster_slots_assigned", SLOT_COUNT},
         {"cluster_slots_ok", is_up ? SLOT_COUNT : 0},
         {"cluster_slots_pfail", 0},
         {"cluster_slots_fail", is_up ? 0 : SLOT_COUNT},
-        {"cluster_known_nodes", l.listed},
+        {"cluster_known_nodes", l.known},
         {"cluster_size", l.masters},
         {"cluster_current_epoch", l.topology->epoch},
-        {"cluster_my_epoch", l.topology->epoch},
+        {"cluster_my_epoch", l.topology->nodes[l.topology->self].epoch},
         {"cluster_stats_messages_sent", 0},
         {"cluster_stats_messages_received", 0},
         {"total_cluster_links_buffer_limit_exceeded", 0},
@@ -220,7 +260,7 @@ static enum command_result info_run(struct command_call *call)
     struct buf text = buf_empty(TEXT_BYTES_MAX);
     buf_printf(&text, "cluster_state:%s\r\n", is_up ? "ok" : "fail");
     for (size_t i = 0; i < COUNT_OF(fields); i++) {
-        buf_printf(&text, "%s:%" PRIu32 "\r\n", fields[i].name, fields[i].value);
+        buf_printf(&text, "%s:%" PRIu64 "\r\n", fields[i].name, fields[i].value);
     }
     resp_write_verbatim(call->reply, call->resp, "txt", buf_bytes(&text));
     buf_deinit(&text);
@@ -255,7 +295,7 @@ static bool names_a_node(struct command_call *call)
 {
     const struct topology *t = updated(call);
     for (uint32_t n = 1; n <= t->node_count; n++) {
-        if (t->nodes[n].is_listed && bytes_equal_text(call->args[2], t->nodes[n].id.text)) {
+        if (t->nodes[n].has_port && bytes_equal_text(call->args[2], t->nodes[n].id.text)) {
             return true;
         }
     }
@@ -290,9 +330,9 @@ static const char *const help_lines[] = {
     "MYID",
     "    Return the node id.",
     "NODES",
-    "    Return a line for each node that serves clients, with its slots.",
+    "    Return a line for each node, with its slots.",
     "SHARDS",
-    "    Return each such node with its slots.",
+    "    Return each node with its slots.",
     "SLOTS",
     "    Return each range of slots with its node.",
     NULL,

@@ -1,28 +1,56 @@
-/*
- * A client in Cluster mode differs in two ways. It learns of new leaders from MOVED, and it adds up
- * what all masters say about a database.
- */
+/* This file sends a client in Cluster mode to the new master of a slot. */
 #include "command/admin/cluster_mode.h"
 
-#include <inttypes.h>
-#include <stdio.h>
-
-#include "base/codec.h"
 #include "base/mem.h"
+#include "command/pubsub.h"
 #include "data/topology.h"
 #include "gateway/session/internal.h"
 
 /* A connection is redirected for at most one further slot in this time. */
 #define REDIRECT_US ((uint64_t)SECOND_US)
-
-/* A cursor has its tag above the place, and still fits into the 53 bits of a JavaScript number. */
-#define PLACE_END ((uint64_t)SLOT_COUNT << SCAN_CURSOR_SLOT_SHIFT)
-_Static_assert((TOPOLOGY_SCAN_TAG_MAX + 1) * PLACE_END <= (uint64_t)1 << 53, "cursors are exact");
+/* The rest of a pipeline may follow its first command so much later, after a delayed ACK. */
+#define COMPANY_MS 50u
+/* A pipeline may have only one command for this node, but hardly so many times in a row. */
+#define LONE_COMMANDS 16u
 
 void session_set_topology(struct session *session, struct topology *topology)
 {
     session->client.topology = topology;
     session->client.subscriber.slots = &topology->announced;
+}
+
+/* ---- shard channels (SLOTS-10) --------------------------------------------------------------- */
+
+bool session_may_have_resubscribed(const struct session *session)
+{
+    const struct topology *t = session->client.topology;
+    return t->node_count > 1 &&
+           subscriber_count(&session->client.subscriber, TOPIC_SHARD_CHANNEL) > 0 &&
+           (session->client.created_us < t->woke_us ||
+            env_now_us(session->server->env) >= t->now_us + TOPOLOGY_SETTLED_US);
+}
+
+/* While the slot is still announced the client may be ahead of this node, and is evicted later. */
+static enum admission redirect_subscriber(struct client *client,
+                                          const struct txn_command *c,
+                                          struct buf *reply)
+{
+    struct topology *t = client->topology;
+    uint16_t slot = slot_of_key(c->args[1]);
+    for (size_t i = 2; i < c->arg_count; i++) {
+        if (slot_of_key(c->args[i]) != slot) {
+            return ADMISSION_GRANTED;
+        }
+    }
+    if (!slot_set_has(&t->own, slot)) {
+        t->update(t);
+    }
+    if (slot_set_has(&t->announced, slot) || !topology_is_former(t, slot) || t->why_down != NULL) {
+        return ADMISSION_GRANTED;
+    }
+    cluster_mode_write_moved(client, slot, t->by_slot[slot].master, reply);
+    client->must_close = cluster_mode_has_habit(client, HABIT_NEEDS_CLOSE);
+    return ADMISSION_REFUSED;
 }
 
 /* ---- MOVED (SLOTS-3) ------------------------------------------------------------------------- */
@@ -75,134 +103,96 @@ static void note_told(struct session *session, uint16_t slot)
     struct slot_set *told = mem_alloc_zero(sizeof *told);
     for (uint32_t s = 0; r->told != NULL && (s = slot_set_next(r->told, s)) < SLOT_COUNT; s++) {
         if (was_told(session, s)) {
-            slot_set_add(told, (struct slot_range){(uint16_t)s, (uint16_t)(s + 1)});
+            slot_set_add_one(told, s);
         }
     }
-    slot_set_add(told, (struct slot_range){slot, (uint16_t)(slot + 1)});
+    slot_set_add_one(told, slot);
     mem_free(r->told);
     r->told = told;
     r->told_us = session->client.topology->now_us;
+}
+
+static void note_arrival(struct session *session)
+{
+    struct session_redirect *r = &session->redirect;
+    if (r->is_pipelined || session->request_count > 1) {
+        r->has_pipelined = true;
+        r->lone_needed = LONE_COMMANDS;
+    } else if (r->lone_needed > 0) {
+        r->lone_needed--;
+    }
+}
+
+/*
+ * A master that a client has learnt of from MOVED has no replica in its map (SLOTS-11). So a node
+ * that has joined leads the client on through the oldest one, which it is most likely to know.
+ */
+static uint32_t next_hop(const struct client *client, uint16_t slot, uint32_t master)
+{
+    const struct topology *t = client->topology;
+    if (!t->has_joined || t->by_slot[slot].lost_us < client->created_us ||
+        !cluster_mode_has_habit(client, HABIT_NEEDS_REPLICAS)) {
+        return master;
+    }
+    uint32_t oldest = 1;
+    while (!t->nodes[oldest].is_listed) {
+        oldest++;
+    }
+    return oldest != t->self ? oldest : master;
+}
+
+/* Decides about a slot for which the connection has had no MOVED. */
+static enum admission judge_first(struct session *session,
+                                  const struct txn_command *c,
+                                  uint16_t slot,
+                                  bool has_waited)
+{
+    struct session_redirect *r = &session->redirect;
+    if (session->client.topology->now_us < r->told_us + REDIRECT_US ||
+        !stands_alone(session, c, slot) || session_staleness_ms(session, c->command) != 0) {
+        return ADMISSION_GRANTED;
+    }
+    if (!cluster_mode_has_habit(&session->client, HABIT_MULTIPLEXES)) {
+        if (r->lone_needed > 0) {
+            return ADMISSION_GRANTED;
+        }
+        if (!has_waited && (r->has_pipelined || r->told == NULL)) {
+            r->has_waited = true;
+            session_wait_begin(session, AWAIT_COMPANY, NULL);
+            session_wait_limit(session, COMPANY_MS);
+            return ADMISSION_WAITS;
+        }
+    }
+    note_told(session, slot);
+    return ADMISSION_REFUSED;
 }
 
 enum admission session_redirect(struct session *session,
                                 const struct txn_command *c,
                                 struct buf *reply)
 {
-    const struct topology *t = session->client.topology;
-    if (!is_movable(&session->client, c) || is_bound_here(&session->multi)) {
+    struct client *client = &session->client;
+    bool has_waited = session->redirect.has_waited;
+    session->redirect.has_waited = false;
+    if ((c->command->flags & COMMAND_PUSHES) != 0 &&
+        command_topic_kind(c->command) == TOPIC_SHARD_CHANNEL &&
+        command_channel_count(c->command, c->arg_count) > 0 && !client->is_multi) {
+        return redirect_subscriber(client, c, reply);
+    }
+    if (!is_movable(client, c) || is_bound_here(&session->multi)) {
         return ADMISSION_GRANTED;
     }
+    note_arrival(session);
     uint16_t slot = slot_at(c, 0);
-    uint32_t node = topology_redirect(t, slot);
+    uint32_t node = topology_redirect(client->topology, slot);
     if (node == 0) {
         return ADMISSION_GRANTED;
     }
     /* However late the client reads MOVED, what it has sent since must not overtake the retry. */
-    if (!was_told(session, slot)) {
-        if (t->now_us < session->redirect.told_us + REDIRECT_US ||
-            !stands_alone(session, c, slot) || session_staleness_ms(session, c->command) != 0) {
-            return ADMISSION_GRANTED;
-        }
-        note_told(session, slot);
+    enum admission admission =
+        was_told(session, slot) ? ADMISSION_REFUSED : judge_first(session, c, slot, has_waited);
+    if (admission == ADMISSION_REFUSED) {
+        cluster_mode_write_moved(client, slot, next_hop(client, slot, node), reply);
     }
-    cluster_mode_write_moved(&session->client, slot, node, reply);
-    return ADMISSION_REFUSED;
-}
-
-/* ---- a master's part of a database (SLOTS-4) ------------------------------------------------- */
-
-struct cursor_text {
-    char text[sizeof "18446744073709551615"];
-};
-
-static struct cursor_text cursor_text(uint64_t cursor)
-{
-    struct cursor_text t;
-    (void)snprintf(t.text, sizeof t.text, "%" PRIu64, cursor);
-    return t;
-}
-
-static uint64_t next_place(const struct session_request *r, uint64_t place)
-{
-    const struct slot_set *slots = topology_scan_slots(r->session->client.topology, r->scan_tag);
-    return slots != NULL ? scan_cursor_within(place, slots) : place;
-}
-
-/* Leaves out the keys and slots of other masters, and gives the cursor its tag back. */
-static void on_scanned(struct router_request *route)
-{
-    struct session_request *r = container_of(route, struct session_request, route);
-    const struct slot_set *slots = topology_scan_slots(r->session->client.topology, r->scan_tag);
-    struct scan_step step;
-    ensure(route->outcome != ROUTER_MOVED); /* A cursor always has one group. */
-    if (slots != NULL && router_read_scan(buf_bytes(&r->reply), 0, &step)) {
-        struct buf own = buf_empty(BUF_UNBOUNDED);
-        uint64_t place = step.cursor != 0 ? scan_cursor_within(step.cursor, slots) : PLACE_END;
-        router_narrow_scan(&step, slots, &own);
-        buf_clear(&r->reply, SIZE_MAX);
-        scan_write_header(&r->reply,
-                          place < PLACE_END ? r->scan_tag * PLACE_END + place : 0,
-                          step.count);
-        buf_append_bytes(&r->reply, step.keys);
-        buf_deinit(&own);
-    }
-    session_on_routed(route);
-}
-
-static void route_scan(struct session_request *r, const struct txn_command *c)
-{
-    struct topology *t = r->session->client.topology;
-    uint64_t cursor = 0;
-    if (!scan_cursor_read(c->args[1], &cursor) || cursor / PLACE_END > TOPOLOGY_SCAN_TAG_MAX) {
-        session_route(r, c, NULL, session_on_routed);
-        return;
-    }
-    r->scan_tag = (uint8_t)(cursor / PLACE_END);
-    if (cursor == 0) {
-        t->update(t);
-        r->scan_tag = topology_scan_begin(t);
-    }
-    struct cursor_text place = cursor_text(next_place(r, cursor % PLACE_END));
-    struct bytes *args = mem_alloc(c->arg_count * sizeof args[0]);
-    memcpy(args, c->args, c->arg_count * sizeof args[0]);
-    args[1] = bytes_of_text(place.text);
-    struct txn_command placed = *c;
-    placed.args = args;
-    session_fill_route(r, &placed, NULL, on_scanned);
-    r->route.only = topology_scan_slots(t, r->scan_tag);
-    router_submit(r->session->server->router, &r->route);
-    mem_free(args);
-}
-
-static void count_own_bands(struct session_request *r, const struct txn_command *c)
-{
-    uint8_t bands[sizeof(uint64_t)];
-    put_u64_le(bands, topology_own_bands(r->session->client.topology));
-    struct bytes args[] = {c->args[0], bytes_of(bands, sizeof bands)};
-    struct txn_command count = {command_by_id(COMMAND_ID_BANDSIZE),
-                                args,
-                                COUNT_OF(args),
-                                .database = c->database};
-    session_route(r, &count, NULL, session_on_routed);
-}
-
-bool session_route_own(struct session_request *r, const struct txn_command *c)
-{
-    struct topology *t = r->session->client.topology;
-    if (c->command->policy == COMMAND_BY_CURSOR) {
-        route_scan(r, c);
-        return true;
-    }
-    if (c->command->policy != COMMAND_CLUSTER_SCAN && c->command->id != COMMAND_ID_DBSIZE) {
-        return false;
-    }
-    t->update(t);
-    if (t->is_spread && c->command->id == COMMAND_ID_DBSIZE) {
-        count_own_bands(r, c);
-        return true;
-    }
-    session_fill_route(r, c, NULL, session_on_routed);
-    r->route.only = &t->own;
-    router_submit(r->session->server->router, &r->route);
-    return true;
+    return admission;
 }

@@ -89,6 +89,10 @@ void session_check_blocked_rights(struct session *session);
 enum admission session_redirect(struct session *session,
                                 const struct txn_command *c,
                                 struct buf *reply);
+/* Returns true if the subscriber may have gone on to another master while this node hung. */
+bool session_may_have_resubscribed(const struct session *session);
+
+/* master_keys.c: The same holds here. */
 /* Routes a read of a whole database to this master's groups. Returns false for other commands. */
 bool session_route_own(struct session_request *r, const struct txn_command *c);
 

@@ -14,6 +14,7 @@ session_lib = static_library(
         'inquiry.c',
         'level.c',
         'lock.c',
+        'master_keys.c',
         'monitor.c',
         'multi.c',
         'multi_queue.c',

@@ -5,6 +5,7 @@
 #include "command/pubsub.h"
 
 #include "base/assert.h"
+#include "command/admin/cluster_mode.h"
 #include "command/admin/settings.h"
 #include "gateway/session/internal.h"
 #include "protocol/resp_writer.h"
@@ -149,11 +150,24 @@ void session_end_turn(struct session *session)
 
 /* ---- messages -------------------------------------------------------------------------------- */
 
+/* The client still gets what was delivered, and the replies to commands that have started. */
+static void on_drop(struct subscriber *subscriber)
+{
+    struct session *session = session_of_subscriber(subscriber);
+    session->server->stats->subscribers_dropped++;
+    session->client.must_close = true;
+    session_mark_dirty(session);
+}
+
 static bool on_deliver(struct subscriber *subscriber, struct buf *frame)
 {
     struct session *session = session_of_subscriber(subscriber);
     struct server *s = session->server;
     if (session->client.must_close) {
+        return false;
+    }
+    if (session->client.topology != NULL && session_may_have_resubscribed(session)) {
+        on_drop(subscriber);
         return false;
     }
     uint64_t unread =
@@ -183,17 +197,18 @@ static bool on_deliver(struct subscriber *subscriber, struct buf *frame)
     return true;
 }
 
-/* The client still gets what was delivered, and the replies to commands that have started. */
-static void on_drop(struct subscriber *subscriber)
+static void on_evicted(struct subscriber *subscriber)
 {
-    struct session *session = session_of_subscriber(subscriber);
-    session->server->stats->subscribers_dropped++;
-    session->client.must_close = true;
-    session_mark_dirty(session);
+    struct client *client = container_of(subscriber, struct client, subscriber);
+    client->must_close = client->must_close || cluster_mode_has_habit(client, HABIT_NEEDS_CLOSE);
 }
 
 const struct pubsub_events *server_pubsub_events(void)
 {
-    static const struct pubsub_events events = {.deliver = on_deliver, .disconnect = on_drop};
+    static const struct pubsub_events events = {
+        .deliver = on_deliver,
+        .disconnect = on_drop,
+        .evicted = on_evicted,
+    };
     return &events;
 }

@@ -31,7 +31,8 @@ struct session_request {
     uint64_t tracked_read; /* its number at the client's tracker, or 0 */
     uint64_t restored_id;  /* the use_id of the key, if the command is RESTORE */
     uint64_t started_us;
-    uint8_t scan_tag; /* of a SCAN in Cluster mode (data/topology.h) */
+    uint16_t scan_slot; /* of a SCAN in Cluster mode: that of its pattern, or SLOT_COUNT */
+    uint8_t scan_tag;   /* of such a SCAN without a slot (data/master_scans.h) */
     bool is_done;
     bool marks_keys;     /* the keys that it reads are tracked */
     bool marks_late;     /* the keys that its scripts read are tracked once they are known */
@@ -63,6 +64,9 @@ struct session_redirect {
     struct slot_set *told; /* the slots for which it has had that; NULL before the first */
     uint64_t told_us;      /* the topology's time when the last one was added */
     bool is_pipelined;     /* The front says that the offered command has arrived with others. */
+    bool has_pipelined;
+    bool has_waited;     /* The offered command has been in AWAIT_COMPANY. */
+    uint8_t lone_needed; /* So many commands must still come alone after the last pipeline. */
 };
 
 /* This remembers a sampled command until the next one shows whether both are pipelined. */

@@ -23,6 +23,11 @@ static void time_out_pop(struct session *session)
     session_block_interrupt(session, SESSION_USERS_UNKNOWN);
 }
 
+static void time_out_company(struct session *session)
+{
+    session_wait_resume(session, AWAIT_COMPANY);
+}
+
 /* A cause without a row is a short delay that nobody sees or interrupts. */
 static const struct {
     void (*interrupt)(struct session *session, const char *error);
@@ -35,6 +40,7 @@ static const struct {
     [AWAIT_CLUSTER] = {.is_shown = true},
     [AWAIT_CATALOG] = {.is_shown = true},
     [AWAIT_PASSWORD] = {.is_shown = true},
+    [AWAIT_COMPANY] = {.time_out = time_out_company},
     [AWAIT_SLEEP] = {interrupt_sleep, session_wake, .is_shown = true, .has_request = true},
     [AWAIT_LOCKER] = {.is_shown = true, .has_request = true},
     [AWAIT_LOCK] = {interrupt_lock, .is_shown = true, .has_request = true, .blocks = true},
@@ -152,6 +158,7 @@ void session_interrupt(struct session *session, const char *error)
 void session_wake(struct session *session)
 {
     session_reset_deadline(session);
+    session_wait_end(session, AWAIT_COMPANY);
     session_interrupt(session, NULL);
 }
 

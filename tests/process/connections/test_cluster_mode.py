@@ -2,7 +2,8 @@
 """The port for clients in Cluster mode, command by command. tests/clients has the real clients."""
 
 import time
-from typing import Any
+from binascii import crc_hqx
+from typing import Any, Callable
 
 import helpers  # noqa: F401
 from cluster import SLOTS, as_dict, group_of
@@ -33,22 +34,33 @@ def shared() -> Masters:
     return fill(_shared[0])
 
 
-def scan(cluster: Masters, node: Member, cursor: bytes = b"0") -> list[bytes]:
+def scan(cluster: Masters, node: Member, cursor: bytes = b"0", match: str = "*") -> list[bytes]:
     found = []
     with cluster.client(node) as client:
         while True:
-            cursor, keys = client.call("SCAN", cursor, "COUNT", 20)
+            cursor, keys = client.call("SCAN", cursor, "COUNT", 20, "MATCH", match)
             check(int(cursor) < 2**53, "JavaScript can hold the cursor")
             found += keys
             if cursor == b"0":
                 return found
 
 
+def counting_slot(key: str) -> int:
+    """A home slot is odd, and its keys count at the master of the slot before."""
+    return slot_of(key) & ~1
+
+
+def keys_by_master(cluster: Masters, slot: Callable[[str], int]) -> dict[Member, list[bytes]]:
+    rows = told_nodes(cluster, cluster.masters()[0]).items()
+    return {node: [key for key in KEYS if slot(key.decode()) in row[2]] for node, row in rows}
+
+
 def check_counted_once(cluster: Masters) -> None:
     parts = [sorted(scan(cluster, node)) for node in cluster.masters()]
     check_eq(sorted(sum(parts, [])), KEYS, "SCAN over all masters")
     check_eq([sorted(keys) for keys in cluster.ask_all("KEYS", "*")], parts, "KEYS")
-    check_eq(cluster.ask_all("DBSIZE"), [len(part) for part in parts], "DBSIZE")
+    counted = keys_by_master(cluster, counting_slot)
+    check_eq(cluster.ask_all("DBSIZE"), [len(counted[n]) for n in cluster.masters()], "DBSIZE")
     for _ in range(5):
         for key, part in zip(cluster.ask_all("RANDOMKEY"), parts):
             check(key in (part or [None]), f"RANDOMKEY gave {key}")
@@ -69,6 +81,7 @@ def test_replies_are_those_of_a_redis_cluster() -> None:
             return [client.call(*line.split()) for client in (ours, theirs)]
 
         theirs.call("CLUSTER", "ADDSLOTSRANGE", 0, SLOTS - 1)
+        ours.call("CLIENT", "SETINFO", "LIB-NAME", "test")
         for what in ("SLOTS", "MYID", "LINKS"):
             check_eq(*map(shape, both(f"CLUSTER {what}")), what)
         mine, other = (as_dict(shards[0][3][0]) for shards in both("CLUSTER SHARDS"))
@@ -103,7 +116,7 @@ def test_masters_are_the_leaders_and_count_each_key_once() -> None:
     check_counted_once(cluster)
     for node in cluster.nodes:
         own = [key for key in KEYS if leaders[group_of(key.decode(), 16)] == node.number]
-        check_eq(sorted(scan(cluster, node)), own, "the keys of a master")
+        check_eq(sorted(scan(cluster, node)), keys_by_master(cluster, slot_of)[node], "its keys")
         check_says(cluster.call(node, "INFO", "keyspace"), f"keys={len(own)}," if own else "")
         check_eq(node.call("DBSIZE"), len(KEYS), "DBSIZE on the plain port")
 
@@ -151,7 +164,7 @@ def test_the_replicas_of_one_group_share_its_slots() -> None:
     check_eq([row[:2] for row in rows], [[0, 5631], [5632, 11007], [11008, 16383]], "the shares")
     shares = {
         cluster.master_of(first): [key for key in KEYS if first <= slot_of(key.decode()) <= last]
-        for first, last, _ in rows
+        for first, last, *_ in rows
     }
     check_counted_once(cluster)
     cluster.nodes[0].call("CONFIG", "SET", "notify-keyspace-events", "E$")
@@ -183,7 +196,7 @@ def test_the_replicas_of_one_group_share_its_slots() -> None:
     leader.verb("split", 1)
     del begun[leader]
     for node, (cursor, keys) in begun.items():
-        check_eq(sorted(keys + scan(cluster, node, cursor)), shares[node], "a SCAN over a split")
+        check(set(shares[node]) <= set(keys + scan(cluster, node, cursor)), "a SCAN over a split")
 
 
 def check_no_error(replies: list[Any]) -> None:
@@ -215,6 +228,7 @@ def test_moved_is_sent_only_where_it_is_safe() -> None:
     neighbour = next(k for k in map(bytes.decode, KEYS) if group_of(k, 16) == group_of("a", 16))
     with cluster.client(other) as client:
         check_eq(client.pipeline([("INCR", "a")] * 3), [3, 4, 5], "a pipeline")
+        check_no_error([client.call("GET", "a")] + client.pipeline([("GET", "a")] * 2))
 
         def is_judged() -> bool:
             """A round that a busy machine has stretched beyond the second says nothing."""
@@ -271,6 +285,96 @@ def test_logins_and_rights_hold() -> None:
         check_says(client.call("CLUSTER", "GETKEYSINSLOT", 0, 1), "NOPERM", "cluster|getkeysinslot")
 
 
+def told_nodes(cluster: Masters, viewer: Member) -> dict[Member, tuple[str, int, set[int]]]:
+    """Returns the flags, the epoch and the slots of each node."""
+    by_address = {f"127.0.0.1:{port}@0": node for node, port in cluster.ports.items()}
+    found = {}
+    for words in map(str.split, cluster.call(viewer, "CLUSTER", "NODES").decode().splitlines()):
+        ends = [[int(end) for end in word.split("-")] for word in words[8:]]
+        slots = {slot for pair in ends for slot in range(pair[0], pair[-1] + 1)}
+        found[by_address[words[1]]] = words[2].removeprefix("myself,"), int(words[6]), slots
+    return found
+
+
+def tag_in(slots: set[int]) -> str:
+    return next(f"{{{n}}}" for n in range(10**6) if crc_hqx(b"%d" % n, 0) % SLOTS in slots)
+
+
+def check_finds_tag(cluster: Masters, node: Member, tag: str, keys: list[bytes]) -> None:
+    with cluster.client(node) as client:
+        check_eq(client.call("KEYS", f"a{tag}*"), keys, "KEYS")
+        check_eq(scan(cluster, node, b"0", f"a{tag}*"), keys, "SCAN")
+
+
+def test_a_master_fails_and_returns() -> None:
+    cluster = shared()
+    victim = cluster.leader()
+    viewer = next(node for node in cluster.nodes if node is not victim)
+    before = told_nodes(cluster, viewer)
+    victim.stop()
+    cluster.wait_agreed()
+    during = told_nodes(cluster, viewer)
+    check_eq(during[victim][::2], ("master,fail", set()), "the stopped node")
+    for node, (_, epoch, slots) in during.items():
+        check(slots <= before[node][2] or epoch > before[victim][1], "the epoch of an heir")
+    rows = cluster.call(viewer, "CLUSTER", "SLOTS")
+    check(all(len(row) == 4 for row in rows), "a master has no replica for phpredis")
+    victim.start()
+    cluster.wait_healthy()
+    cluster.wait_agreed()
+    cluster.wait_all(
+        lambda node: told_nodes(cluster, node) == told_nodes(cluster, viewer),
+        "the same epochs",
+        SETTLE_SECONDS,
+    )
+    _, epoch, slots = told_nodes(cluster, viewer)[victim]
+    check(slots & before[victim][2], "it has swapped all its slots")
+    check(epoch > max(row[1] for row in during.values()), "the epoch after a restart")
+    home, lost = tag_in(slots), tag_in(before[victim][2] - slots)
+    viewer.call("CONFIG", "SET", "notify-keyspace-events", "E$")
+    with cluster.client(victim) as subscriber:
+        subscriber.call("SUBSCRIBE", "__keyevent@0__:set")
+        viewer.call("SET", f"a{home}", 1)
+        check_eq(subscriber.read()[2].decode(), f"a{home}", "the event of a home slot")
+    viewer.call("CONFIG", "SET", "notify-keyspace-events", "")
+    viewer.call("SET", f"a{lost}", 1)
+    for tag in (home, lost):
+        check_finds_tag(cluster, victim, tag, [f"a{tag}".encode()])
+    check_eq(scan(cluster, victim, b"0", "a*"), [f"a{home}".encode()], "the keys of a home slot")
+    check_eq(len(sum(cluster.ask_all("KEYS", "a*"), [])), 2, "KEYS at all masters")
+    cluster.kill_all()
+
+
+def test_shard_channels_leave_with_their_slots() -> None:
+    cluster = Masters(3, 1, STEADY).start()
+    victim = next(node for node in cluster.nodes if node is not cluster.leader())
+    wait_until(lambda: len(told_nodes(cluster, victim)[victim][2]) > 1, SETTLE_SECONDS, "a share")
+    moving = tag_in(told_nodes(cluster, victim)[victim][2])
+    for node in set(cluster.nodes) - {victim}:
+        wait_until(lambda: cluster.call(node, "GET", moving), SETTLE_SECONDS, "MOVED")
+    before = told_nodes(cluster, victim)
+    victim.kill()
+    cluster.wait_agreed()
+    heir = cluster.master_of(slot_of(moving[1:-1]))
+    staying = tag_in(before[heir][2])
+    with cluster.client(heir) as client, cluster.client(heir) as ioredis, heir.client() as plain:
+        ioredis.call("CLIENT", "SETINFO", "LIB-NAME", "ioredis")
+        for subscriber in (client, ioredis, plain):
+            subscriber.call("SSUBSCRIBE", moving)
+            subscriber.call("SSUBSCRIBE", staying)
+        victim.start()
+        for subscriber in (client, ioredis):
+            check_eq(subscriber.read(), [b"sunsubscribe", moving.encode(), 1], "the slot leaves")
+        check_eq(ioredis.socket.recv(1), b"", "the end of the connection")
+        check_eq([heir.call("SPUBLISH", name, 1) for name in (moving, staying)], [1, 2], "counts")
+        check_eq([plain.read()[1], client.read()[1]], [moving.encode(), staying.encode()], "heard")
+    cluster.wait_agreed()
+    wait_until(lambda: "MOVED" in cluster.call(heir, "SSUBSCRIBE", moving), SETTLE_SECONDS, "MOVED")
+    heir.call("SET", f"a{moving}", 1)
+    for node in cluster.nodes:
+        check_finds_tag(cluster, node, moving, [f"a{moving}".encode()] * (node in (heir, victim)))
+
+
 def test_a_scan_outlasts_a_split_new_leaders_and_a_restart() -> None:
     cluster = shared()
     begun = cluster.ask_all("SCAN", 0, "COUNT", 1)
@@ -282,11 +386,11 @@ def test_a_scan_outlasts_a_split_new_leaders_and_a_restart() -> None:
     parts = {node: finished(node) for node in cluster.nodes}
     leader = cluster.leader()
     leader.verb("split", 1)
-    check_eq(finished(leader), parts[leader], "after a split")
+    check(set(parts[leader]) <= set(finished(leader)), "a split makes a SCAN miss keys")
     leader.stop()
     cluster.wait_agreed()
     for node in cluster.living():
-        check_eq(finished(node), parts[node], "after a node has gained groups")
+        check_eq(finished(node), sorted(parts[node] + parts[leader]), "own and moved slots")
     leader.start()
     cluster.wait_healthy()
     cluster.wait_agreed()

@@ -21,7 +21,7 @@ static void update(uint64_t after_us)
 static void begin(uint32_t nodes, uint32_t groups)
 {
     slot_table_init(&table, groups);
-    t = (struct topology){.slots = &table, .self = 1, .node_count = nodes};
+    t = (struct topology){.slots = &table, .self = 1, .node_count = nodes, .has_homes = true};
     for (uint32_t n = 1; n <= nodes; n++) {
         t.nodes[n].is_listed = true;
     }
@@ -59,7 +59,7 @@ TEST(a_set_has_exactly_the_range_that_was_added)
     }
 }
 
-TEST(a_node_that_leads_nothing_has_a_spare_slot_until_it_leaves)
+TEST(a_node_that_leads_nothing_has_its_home_until_it_leaves)
 {
     begin(LIMIT_NODES, LIMIT_GROUPS);
     for (uint32_t g = 1; g <= LIMIT_GROUPS; g++) {
@@ -83,7 +83,7 @@ TEST(only_a_settled_leader_is_redirected_to)
     CHECK_EQ(topology_redirect(&t, 0), 0u);
     update(1);
     CHECK_EQ(topology_redirect(&t, 0), 2u);
-    CHECK(ranges.items[1].master == 1 && topology_redirect(&t, ranges.items[1].first) == 0);
+    CHECK(ranges.items[3].master == 1 && topology_redirect(&t, ranges.items[3].first) == 0);
     t.nodes[2].is_listed = false;
     update(1);
     update(TOPOLOGY_SETTLED_US);
@@ -122,7 +122,7 @@ TEST(the_replicas_of_an_only_group_share_its_slots_whoever_leads)
     update(TOPOLOGY_OVERLAP_US);
     leaders[1] = 3;
     update(TOPOLOGY_SETTLED_US);
-    CHECK(slots_of(1) == 1 && slots_of(3) == SLOT_COUNT / 2);
+    CHECK(slots_of(1) == 1 && slots_of(2) == SLOT_COUNT / 2 - 1);
     CHECK_EQ(topology_own_bands(&t), UINT32_MAX);
     CHECK(topology_redirect(&t, 0) == 0 && topology_redirect(&t, SLOT_COUNT / 2) == 3);
     CHECK(!slot_set_has(&t.announced, SLOT_COUNT / 2));
@@ -133,27 +133,84 @@ TEST(the_replicas_of_an_only_group_share_its_slots_whoever_leads)
     (void)slot_table_split(&table, 1, SLOT_COUNT / 2);
     t.is_spread = false;
     update(1);
-    CHECK(slot_set_next(&t.own, 0) == SLOT_COUNT && slot_set_has(&t.announced, 0));
+    CHECK(slots_of(2) == 1 && slot_set_has(&t.announced, 0));
     update(TOPOLOGY_OVERLAP_US);
-    CHECK_EQ(slot_set_next(&t.announced, 0), SLOT_COUNT);
+    CHECK(memcmp(&t.announced, &t.own, sizeof t.own) == 0);
 }
 
-TEST(a_tag_names_the_slots_at_its_beginning_or_none)
+TEST(beside_an_older_build_only_an_idle_node_has_a_spare_slot)
+{
+    begin(3, 2);
+    t.has_homes = false;
+    update(1);
+    CHECK(ranges.count == 4 && ranges.items[1].first == 191 && ranges.items[1].master == 3);
+    CHECK(slot_set_has(&t.own, 191));
+}
+
+TEST(only_a_node_that_gains_slots_gets_a_new_epoch)
+{
+    begin(3, 4);
+    uint64_t highest = t.epoch;
+    uint64_t own = t.nodes[1].epoch;
+    leaders[1] = 2;
+    update(1);
+    CHECK(t.nodes[2].epoch > highest && t.nodes[1].epoch == own);
+    CHECK(!topology_merge_epoch(&t, 1, t.epoch) && !topology_merge_epoch(&t, 1, UINT64_MAX - 255));
+    CHECK(topology_merge_epoch(&t, 1, 0) && t.nodes[1].epoch == own);
+    CHECK(topology_merge_epoch(&t, 1, own + MIB) && t.epoch == own + MIB);
+}
+
+TEST(a_node_is_a_former_master_of_what_it_has_lost_or_may_have_had)
+{
+    begin(3, 4);
+    leaders[1] = 2;
+    update(1);
+    CHECK(!topology_is_former(&t, 0) && slot_set_has(&t.departed, 0));
+    leaders[4] = 2;
+    update(TOPOLOGY_SETTLED_US);
+    CHECK(topology_is_former(&t, SLOT_COUNT - 1) && !topology_is_former(&t, SLOT_COUNT / 2));
+    t.has_restarted = true;
+    CHECK(topology_is_former(&t, SLOT_COUNT / 2));
+    update(TOPOLOGY_FORMER_US);
+    CHECK(!topology_is_former(&t, SLOT_COUNT - 1) && !topology_is_former(&t, SLOT_COUNT / 2));
+}
+
+TEST(a_scan_goes_on_over_each_slot_that_moves_meanwhile)
+{
+    begin(3, 4);
+    CHECK_EQ(master_scan_next(&t, master_scan_begin(&t, 0)), 0);
+    uint8_t tag = master_scan_begin(&t, 0);
+    for (uint32_t group = 3; group > 1; group--) {
+        leaders[group] = 5 - group;
+        update(1);
+        tag = master_scan_next(&t, tag);
+        CHECK_EQ(slot_set_next(master_scan_slots(&t, tag), 0), table.ranges[group].first);
+    }
+    leaders[1] = leaders[2] = 2;
+    update(1);
+    CHECK_EQ(master_scan_next(&t, tag), 0);
+    CHECK(slot_set_has(master_scan_slots(&t, master_scan_begin(&t, 0)), 0));
+    CHECK(!slot_set_has(master_scan_slots(&t, master_scan_begin(&t, t.now_us)), 0));
+    update(MASTER_SCAN_GAP_US);
+    CHECK(!slot_set_has(master_scan_slots(&t, master_scan_begin(&t, 0)), 0));
+}
+
+TEST(a_tag_names_the_slots_of_its_pass_or_none)
 {
     begin(2, 64);
-    uint8_t first = topology_scan_begin(&t);
-    CHECK(first != 0 && topology_scan_begin(&t) == first);
-    CHECK(topology_scan_slots(&t, (uint8_t)(first + 1)) == NULL);
-    for (uint32_t i = 1; i <= TOPOLOGY_SCANS; i++) {
+    uint8_t first = master_scan_begin(&t, 0);
+    CHECK(first != 0 && master_scan_begin(&t, 0) == first);
+    CHECK(master_scan_slots(&t, (uint8_t)(first + 1)) == NULL);
+    for (uint32_t i = 1; i <= MASTER_SCANS; i++) {
         leaders[2 * i - 1] = 2;
         update(1);
-        CHECK((topology_scan_begin(&t) == 0) == (i == TOPOLOGY_SCANS));
+        CHECK((master_scan_begin(&t, 0) == MASTER_SCAN_TAG_ALL) == (i == MASTER_SCANS));
     }
-    update(TOPOLOGY_SCAN_KEPT_US);
-    CHECK(slot_set_has(topology_scan_slots(&t, first), 0));
-    uint8_t later = topology_scan_begin(&t);
-    CHECK(later != 0 && later != first);
+    update(MASTER_SCAN_KEPT_US);
+    CHECK(slot_set_has(master_scan_slots(&t, first), 0));
+    uint8_t later = master_scan_begin(&t, 0);
+    CHECK(later != MASTER_SCAN_TAG_ALL && later != first);
     begin(2, 64);
     t.start_number = 1;
-    CHECK(topology_scan_begin(&t) != first && topology_scan_slots(&t, first) == NULL);
+    CHECK(master_scan_begin(&t, 0) != first && master_scan_slots(&t, first) == NULL);
 }
