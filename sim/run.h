@@ -62,6 +62,8 @@ enum run_content {
     RUN_PAUSES,
     RUN_PARTITIONS,
     RUN_RESTARTS_OF_ALL,
+    RUN_SLOT_MAPS,      /* Clients in Cluster mode have fetched maps. */
+    RUN_SCANS_ACROSS,   /* Keys have changed their master during one of their scans. */
     RUN_WRONG_MINORITY, /* Clients were told the true time amid wrong clocks. */
     RUN_TIME_AHEAD,     /* They were told it again after all clocks had been ahead. */
     RUN_EARLY,          /* Followers have answered writes before their leaders. */

@@ -12,6 +12,7 @@
 #include "sim/clients/large.h"
 #include "sim/clients/largest_value.h"
 #include "sim/clients/objects.h"
+#include "sim/clients/scanners.h"
 #include "sim/clients/slow_reads.h"
 #include "sim/clients/streams/streams.h"
 #include "sim/clients/times.h"
@@ -46,6 +47,7 @@ struct run {
     struct streams streams;
     struct fields fields;
     struct times times;
+    struct scanners scanners;
     struct deploys deploys;
     struct stale_clients stale;
     struct cache cache;

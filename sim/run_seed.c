@@ -135,6 +135,7 @@ static void run_init(struct run *r)
     waiters_init(&r->waiters, &r->workload, &r->watch, &plan->waiters);
     streams_init(&r->streams, &r->workload, &r->watch, plan->has_streams);
     fields_init(&r->fields, &r->workload, plan->has_streams || plan->kind == PLAN_CLOCKS);
+    scanners_init(&r->scanners, &r->workload, plan->env.has_cluster_port);
     times_init(&r->times, &r->workload, plan->kind == PLAN_CLOCKS);
     stale_clients_init(&r->stale, &r->workload, &plan->stale);
     deploys_init(&r->deploys,
@@ -505,6 +506,8 @@ static struct run_result run_result(const struct run *r)
     note_subscribers(r, result.contains);
     note_streams(r, result.contains);
     result.contains[RUN_EARLY] = tally_is_contained(r->watch.early);
+    result.contains[RUN_SLOT_MAPS] = tally_is_contained(&r->scanners.fetched);
+    result.contains[RUN_SCANS_ACROSS] = r->scanners.has_crossed;
     result.contains[RUN_BACKUPS] = r->backups.has_survived;
     result.contains[RUN_BACKUPS_ACROSS] = r->backups.has_crossed;
     note_evictions(r, result.contains);

@@ -23,6 +23,7 @@ TLS = 2_000_000  # From this seed on, nodes use TLS (sim/machine/tls.h).
 SCRIPTS = 1_000_000  # From this seed on, runs have scripts.
 FIVE = 3_000_000  # From this seed on, many plans have five copies (sim/plans/hosts.c).
 HOSTS = 4_000_000  # From this seed on, some plans have nodes that share hosts.
+CLUSTER_MODE = 5_000_000  # From this seed on, some plans have clients in Cluster mode.
 CACHE = 20_000  # From this seed on, some runs of most plans have a cache with a limit.
 STEPS_OF_A_MOVE = ["proposer", "metadata_leader", "group_leader", "source", "target", "hand_over"]
 
@@ -44,6 +45,7 @@ class Plan:
     def title(self) -> str:
         variants = {TLS: " with TLS", SCRIPTS: " with scripts", CACHE: " with a cache"}
         variants |= {FIVE: " with five copies", HOSTS: " with hosts"}
+        variants |= {CLUSTER_MODE: " with Cluster clients"}
         variant = variants.get(self.seeds[0] - 1, "")
         return f"sim {self.name or 'any plan'}{variant}"
 
@@ -276,6 +278,15 @@ PLANS = [
         sources=["src/cluster/", "src/placement/", "sim/plans/hosts"],
         quotas={"runs with two nodes away": {"five": 30, "*": 5}},
     ),
+    Plan(
+        "members",
+        first(60, CLUSTER_MODE),
+        sample=3,
+        checked=2,
+        sources=["src/data/topology", "src/data/master_scans", "src/node/node_topology"],
+        quotas={"runs with Cluster clients": {"*": 20}},
+    ),
+    Plan("spread", first(10, CLUSTER_MODE), sample=1, sources=["src/data/topology"]),
     Plan("heirs", first(1), sample=1, quick=[1], sources=["src/consensus/"]),
     Plan("learners", first(20), sample=1, quick=[1], sources=["src/consensus/"]),
     Plan("cuts", first(60), sample=1, checked=1, sources=["src/shard/txn/", "src/gateway/txn/"]),

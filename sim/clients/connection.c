@@ -204,7 +204,7 @@ void asker_send(struct asker *a, uint64_t patience_us)
     for (unsigned i = 0; i < n->machine_count && sim_env_is_away(n->machines[a->node]); i++) {
         a->node = (a->node + 1) % n->machine_count;
     }
-    const char *address = n->machines[a->node]->addresses[SIM_PORT_CLIENT];
+    const char *address = n->machines[a->node]->addresses[a->port];
     buf_clear(&a->input, SIZE_MAX);
     a->conn = sim_connect(n, sim_host_of_client(ASKERS_CLIENT), address, &events, a);
 }

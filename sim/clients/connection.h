@@ -10,6 +10,7 @@ struct asker {
     /* It gets the replies to the whole batch if the fate is FATE_TOLD, even if they are errors. */
     void (*done)(void *owner, enum fate fate, struct bytes replies);
     void *owner;
+    enum sim_port port;
     bool is_busy;
     bool is_patient;                /* It does not give up any more. */
     unsigned node;                  /* It stays the same as long as replies come. */

@@ -32,6 +32,7 @@ enum sim_port {
     SIM_PORT_CLIENT,    /* "n1:7379" */
     SIM_PORT_PEER,      /* "n1:17379" */
     SIM_PORT_ZOOKEEPER, /* "n1:2181" */
+    SIM_PORT_CLUSTER,   /* "n1:7479" */
     SIM_PORT_COUNT,
 };
 

@@ -119,5 +119,7 @@ void plan_add_variant(struct plan *plan, uint64_t seed)
     } else if (first == HOSTS_SEED_MIN && plan->kind == PLAN_CLOCKS) {
         take_shape(plan, &(struct shape){5, "12311", NULL});
         plan->faults.clocks = CLOCKS_MINORITY;
+    } else if (plan_is_for_cluster_mode(seed)) {
+        plan->env.has_cluster_port = plan->kind == PLAN_MEMBERS || plan->kind == PLAN_SPREAD;
     }
 }

@@ -32,6 +32,12 @@ static inline bool plan_is_for_scripts(uint64_t seed)
     return seed >= PLAN_SCRIPTS_SEED_MIN && seed <= PLAN_SCRIPTS_SEED_MAX;
 }
 
+/* With these seeds, the plans `members` and `spread` have clients in Cluster mode. */
+static inline bool plan_is_for_cluster_mode(uint64_t seed)
+{
+    return seed / 1000000 == 5;
+}
+
 enum plan_kind {
     PLAN_SOLE,     /* a single-node cluster */
     PLAN_CALM,     /* no faults, no elections */

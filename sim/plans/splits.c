@@ -23,7 +23,8 @@ enum plan_kind plan_base_of_splits(uint64_t seed)
 static bool has_splits(const struct plan *plan, uint64_t seed)
 {
     if (plan->kind == PLAN_STREAMS || plan->kind == PLAN_BACKUPS || plan->kind == PLAN_EVICTIONS ||
-        plan->kind == PLAN_ORDERS) {
+        plan->kind == PLAN_ORDERS ||
+        (plan->kind == PLAN_MEMBERS && plan_is_for_cluster_mode(seed))) {
         return seed % 3 != 0;
     }
     if (plan->kind == PLAN_ZNODES || plan->kind == PLAN_MIXES || plan->kind == PLAN_STALE ||
