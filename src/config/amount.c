@@ -23,6 +23,14 @@ static const struct unit sizes[] = {
     {0},
 };
 
+static const struct unit decimal_sizes[] = {
+    {1000, {"k"}},
+    {1000000, {"m"}},
+    {1000000000, {"g"}},
+    {1000000000000, {"t"}},
+    {0},
+};
+
 static const struct unit times[] = {
     {1, {"ms", "msec", "msecs", "millisecond", "milliseconds"}},
     {1000, {"s", "sec", "secs", "second", "seconds"}},
@@ -32,10 +40,14 @@ static const struct unit times[] = {
     {0},
 };
 
-/* Returns 0 if there is no such unit. */
-static uint64_t factor_of(struct bytes name, enum amount_kind kind)
+static bool is_size(enum amount_kind kind)
 {
-    for (const struct unit *u = kind == AMOUNT_SIZE ? sizes : times; u->factor != 0; u++) {
+    return kind == AMOUNT_SIZE || kind == AMOUNT_MEMORY;
+}
+
+static uint64_t factor_in(const struct unit *units, struct bytes name)
+{
+    for (const struct unit *u = units; u->factor != 0; u++) {
         for (size_t i = 0; i < UNIT_NAMES_MAX && u->names[i] != NULL; i++) {
             if (bytes_equal_nocase(name, u->names[i])) {
                 return u->factor;
@@ -43,6 +55,13 @@ static uint64_t factor_of(struct bytes name, enum amount_kind kind)
         }
     }
     return 0;
+}
+
+/* Returns 0 if there is no such unit. */
+static uint64_t factor_of(struct bytes name, enum amount_kind kind)
+{
+    uint64_t decimal = kind == AMOUNT_MEMORY ? factor_in(decimal_sizes, name) : 0;
+    return decimal != 0 ? decimal : factor_in(is_size(kind) ? sizes : times, name);
 }
 
 /* Takes the first `size` bytes of the text, and the blanks behind them. */
@@ -98,9 +117,24 @@ bool amount_parse(const char *text, enum amount_kind kind, uint64_t *out_value)
         }
         sum += part;
         factor_before = factor;
-    } while (*at != '\0' && kind != AMOUNT_SIZE);
+    } while (*at != '\0' && !is_size(kind));
     *out_value = sum;
     return *at == '\0';
+}
+
+bool amount_differs_by_unit(uint64_t memory, uint64_t size)
+{
+    /* The ratio 1024/1000 is reduced, so that the products fit into 64 bits. */
+    uint64_t above = 1;
+    uint64_t below = 1;
+    for (const struct unit *u = decimal_sizes; u->factor != 0 && memory < size; u++) {
+        above *= 128;
+        below *= 125;
+        if (memory / below * above + memory % below * above / below == size) {
+            return true;
+        }
+    }
+    return false;
 }
 
 bool amount_is_bare(const char *text)

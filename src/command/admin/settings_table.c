@@ -1,15 +1,14 @@
 #include "command/admin/settings_table.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stddef.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "acl/acl.h"
 #include "base/assert.h"
 #include "command/client.h"
 #include "command/words.h"
+#include "config/amount.h"
 #include "config/database_list.h"
 #include "notify/event.h"
 
@@ -380,49 +379,6 @@ static bool is_in_range(const struct setting *s, int64_t value, char problem[SET
     return false;
 }
 
-/* Returns the size in bytes of one of Redis' units, or 0 for an unknown unit. */
-static int64_t unit_bytes(const char *unit)
-{
-    static const struct {
-        const char *name;
-        int64_t bytes;
-    } units[] = {
-        {"", 1},
-        {"b", 1},
-        {"k", 1000},
-        {"kb", 1024},
-        {"m", 1000000},
-        {"mb", 1048576},
-        {"g", 1000000000},
-        {"gb", 1073741824},
-    };
-    for (size_t i = 0; i < COUNT_OF(units); i++) {
-        if (bytes_equal_nocase(bytes_of_text(unit), units[i].name)) {
-            return units[i].bytes;
-        }
-    }
-    return 0;
-}
-
-/* Parses a size such as "100" or "64mb". Empty text means 0, as in Redis. */
-static bool parse_memory(struct bytes text, int64_t *out_value)
-{
-    char copy[NUMBER_BYTES] = {0};
-    if (text.size >= sizeof copy) {
-        return false;
-    }
-    memcpy(copy, text.data, text.size);
-    size_t digits = strspn(copy, "0123456789");
-    int64_t unit = unit_bytes(copy + digits);
-    if (unit == 0 || strlen(copy) != text.size) {
-        return false;
-    }
-    copy[digits] = '\0';
-    errno = 0;
-    long long number = strtoll(copy, NULL, 10);
-    return errno == 0 && !__builtin_mul_overflow(number, unit, out_value);
-}
-
 /* Returns the index of text in a list such as "a, b, c", or -1. */
 static int64_t choice_of(const char *choices, struct bytes text)
 {
@@ -438,6 +394,22 @@ static int64_t choice_of(const char *choices, struct bytes text)
         at += size + strspn(at + size, ", ");
     }
     return -1;
+}
+
+/* Takes only Redis' spellings, such as "100" or "64mb". As there, no digits mean 0. */
+static bool parse_memory(struct bytes text, int64_t *out_value)
+{
+    char copy[1 + NUMBER_BYTES] = "0";
+    if (text.size >= NUMBER_BYTES) {
+        return false;
+    }
+    (void)bytes_copy(copy + 1, text);
+    struct bytes unit = bytes_from(text, strspn(copy + 1, "0123456789"));
+    uint64_t bytes = 0;
+    bool is_good = (unit.size == 0 || choice_of("b, k, kb, m, mb, g, gb", unit) >= 0) &&
+                   amount_parse(copy, AMOUNT_MEMORY, &bytes);
+    *out_value = (int64_t)bytes;
+    return is_good;
 }
 
 static bool parse_choice(const struct setting *s,

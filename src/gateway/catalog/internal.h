@@ -17,6 +17,7 @@
 /* These are the node's options for maxmemory, on their way to the cluster (EVICT-5). */
 struct limit_options {
     struct evict_change given;
+    bool has_old_units; /* `given` has the limit as a build before 0.3.0 has read it. */
     bool are_inherited;
     bool has_routine;
     bool are_applied;

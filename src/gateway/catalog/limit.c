@@ -9,12 +9,15 @@
 #include "base/level.h"
 #include "command/admin/cluster.h"
 #include "command/admin/config.h"
+#include "config/amount.h"
 #include "config/database_list.h"
 #include "format/loading.h"
 #include "gateway/catalog/internal.h"
 
 /* This hash of the metadata group maps each node's number to the options of its last start. */
 #define OPTIONS_KEY "maxmemory"
+/* Builds that read `2g` as Redis does repeat their record under the number with this suffix. */
+#define DECIMAL_SUFFIX "d"
 #define NUMBER_BYTES 12u
 #define RETRY_PAUSE_MS 200u
 
@@ -126,10 +129,12 @@ static bool spread(struct catalog_routine *routine)
 
 /* ---- the node's options ---------------------------------------------------------------------- */
 
-static bool ask_about_options(struct catalog_routine *routine, enum command_id id)
+static bool ask_about_options(struct catalog_routine *routine,
+                              enum command_id id,
+                              const char *suffix)
 {
     char node[NUMBER_BYTES];
-    (void)snprintf(node, sizeof node, "%" PRIu32, routine->catalog->options.node);
+    (void)snprintf(node, sizeof node, "%" PRIu32 "%s", routine->catalog->options.node, suffix);
     buf_clear(&routine->answer, SIZE_MAX);
     evict_change_append(&routine->answer, &routine->catalog->limit.given);
     struct call_request request = {
@@ -142,6 +147,43 @@ static bool ask_about_options(struct catalog_routine *routine, enum command_id i
 }
 
 /*
+ * Builds before 0.3.0 read `2g` as 2 GiB. The new reading of the same line must not count as an
+ * edit, which would evict keys or undo CONFIG SET. So the node keeps the old one (EVICT-5).
+ */
+static bool keep_old_units(struct catalog_routine *routine, const struct evict_change *before)
+{
+    struct limit_options *o = &routine->catalog->limit;
+    uint64_t *given = &o->given.values[EVICT_FIELD_MAX_BYTES];
+    uint64_t noted = before->values[EVICT_FIELD_MAX_BYTES];
+    if (!amount_differs_by_unit(*given, noted)) {
+        return true;
+    }
+    if (!ask_about_options(routine, COMMAND_ID_HGET, DECIMAL_SUFFIX)) {
+        return false;
+    }
+    struct evict_change repeated;
+    if (!evict_change_read(routine->call.value.text, &repeated) ||
+        repeated.values[EVICT_FIELD_MAX_BYTES] != noted) {
+        env_log(routine->catalog->options.env,
+                ENV_LEVEL_WARNING,
+                "this node's maxmemory still counts as %" PRIu64
+                " bytes, as before the upgrade; write it with kb, mb or gb",
+                noted);
+        *given = noted;
+        o->has_old_units = true;
+    }
+    return true;
+}
+
+static bool note_options(struct catalog_routine *routine)
+{
+    const struct limit_options *o = &routine->catalog->limit;
+    bool is_repeated = o->given.values[EVICT_FIELD_MAX_BYTES] > 0 && !o->has_old_units;
+    return (!is_repeated || ask_about_options(routine, COMMAND_ID_HSET, DECIMAL_SUFFIX)) &&
+           ask_about_options(routine, COMMAND_ID_HSET, "");
+}
+
+/*
  * A node that has never noted its options may only give the cluster its first settings. Inherited
  * ones give it the defaults, so that from then on every node notes its options at each start.
  */
@@ -150,7 +192,7 @@ static bool apply_options(struct catalog_routine *routine)
     struct limit_options *o = &routine->catalog->limit;
     struct evict_settings settings = {0};
     struct evict_change before;
-    if (!ask_about_options(routine, COMMAND_ID_HGET)) {
+    if (!ask_about_options(routine, COMMAND_ID_HGET, "")) {
         return false;
     }
     o->are_noted = bytes_equal(routine->call.value.text, buf_bytes(&routine->answer));
@@ -158,6 +200,9 @@ static bool apply_options(struct catalog_routine *routine)
         settings = evict_settings_changed(&settings,
                                           o->are_inherited ? &(struct evict_change){0} : &o->given);
         return o->given.named == 0 || offer(routine, CLUSTER_GROUP_METADATA, &settings);
+    }
+    if (!keep_old_units(routine, &before)) {
+        return false;
     }
     if (!offer(routine, CLUSTER_GROUP_METADATA, &settings)) { /* Version 0 only looks. */
         return false;
@@ -185,7 +230,7 @@ static bool bring_options(struct catalog_routine *routine)
         }
     }
     if (o->are_applied && !o->are_noted) {
-        o->are_noted = ask_about_options(routine, COMMAND_ID_HSET);
+        o->are_noted = note_options(routine);
     }
     routine_release(routine, bytes_of_text(OPTIONS_KEY));
     return o->are_applied && o->are_noted;

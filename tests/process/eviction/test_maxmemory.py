@@ -7,9 +7,20 @@ from pathlib import Path
 
 import helpers  # noqa: F401
 from cluster import as_dict, keys_of_all_groups
-from lib import ReplyError, Server, Skipped, check, check_eq, long, run, temp_dir, wait_until
+from lib import (
+    BINARY,
+    ReplyError,
+    Server,
+    Skipped,
+    check,
+    check_eq,
+    long,
+    run,
+    temp_dir,
+    wait_until,
+)
 from members import Members, check_says
-from released import VERSION_0_1, binary_of
+from released import VERSION_0_1, VERSION_0_2, binary_of
 from small_disk import MIB, Disk
 
 WATCHDOG_SECONDS = 900
@@ -204,6 +215,26 @@ def test_an_edited_option_holds_and_a_restart_undoes_nothing():
     third.start()
     third.wait_said(NOT_IN_FORCE)
     wait_settings(cluster, "3145728 noeviction 1,2")
+
+
+def test_an_edited_unit_holds() -> None:
+    cluster = Members(1, 1, ("--maxmemory", "2gb")).start()
+    configure(cluster.nodes[0], "maxmemory-databases", 1)  # This waits until the options are noted.
+    restart(cluster.nodes[0], "--maxmemory", "2g")
+    wait_settings(cluster, "2000000000 noeviction 1")
+
+
+@long("src/gateway/catalog/limit.c", "src/config/amount.c")
+def test_an_upgrade_keeps_a_limit_in_the_old_units() -> None:
+    node = Server(binary_of(VERSION_0_2))
+    for option, wanted in [("2g", 2 << 30)] * 3 + [("3g", 3 * 10**9)]:
+        node.node_options = ["--maxmemory", option]
+        with node.start().client() as client:
+            words = ("CONFIG", "SET", "maxmemory-databases", 1)
+            wait_until(lambda: client.call(*words) == "OK", SECONDS, "the options are noted")
+            check_eq(settings(client), f"{wanted} noeviction 1", option)
+        check_eq(node.stop(), 0, "exit status")
+        node.binary = BINARY
 
 
 def test_a_joining_node_brings_no_limit():
