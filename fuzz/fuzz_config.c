@@ -20,6 +20,20 @@ static enum status read_input(const char *path, struct buf *out, struct error *e
     return STATUS_OK;
 }
 
+static enum status expand(const char *pattern, struct buf *out, struct error *error)
+{
+    (void)error;
+    for (const char *at = strchr(pattern, '*'); at != NULL; at = strchr(at + 1, '*')) {
+        buf_append(out, "a", sizeof "a");
+    }
+    return STATUS_OK;
+}
+
+static bool is_hash_of(const char *hash, const char *password)
+{
+    return hash[0] == password[0];
+}
+
 static bool has_address(const char *address)
 {
     return address[0] != '[';
@@ -48,6 +62,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const struct sources_host host = {
         .variables = (char *[]){variable, NULL},
         .read = read_input,
+        .expand = expand,
+        .is_hash_of = is_hash_of,
         .has_address = has_address,
         .preset = setting_preset,
         .setting_name = setting_name_at,

@@ -39,7 +39,7 @@ static void take_name(struct quoted *q, char out_name[DIRECTIVE_NAME_BYTES])
     size_t size = 0;
     for (; q->at < q->end && size + 1 < DIRECTIVE_NAME_BYTES; q->at++) {
         int c = *q->at == '_' ? '-' : tolower(*q->at);
-        if (c != '-' && !isalnum(c)) {
+        if (c != '-' && c != '.' && !isalnum(c)) {
             break;
         }
         out_name[size++] = (char)c;
@@ -82,11 +82,12 @@ static bool skip_separator(struct quoted *q)
     return skip(q, "= ") || skip(q, "=\t") || q->at > start;
 }
 
-/* Redis has no comments behind a name, so its files may have a bare password that begins with #. */
+/* Redis has no comments behind a name, so a bare password or its hash may begin with #. */
 static bool is_at_comment(const struct quoted *q, const struct directive *d)
 {
     bool is_password =
-        d->word_count == 0 && glob_matches(bytes_of_text("*pass"), bytes_of_text(d->name));
+        strcmp(d->name, "user") == 0 ||
+        (d->word_count == 0 && glob_matches(bytes_of_text("*pass"), bytes_of_text(d->name)));
     return is_at(q, "#") && !(is_password && q->end - q->at > 1 && !isspace(q->at[1]));
 }
 

@@ -9,10 +9,11 @@ struct foreign {
     const char *reason;
     /* Without it, the node would be more open than its operator thinks, or lack expected data. */
     bool is_refused;
-    const char *harmless; /* the value with which it is only ignored, or NULL */
+    const char *harmless; /* patterns of the values with which it is only ignored, or NULL */
 };
 
 /* Returns NULL for an unknown name, and for those that the table of CONFIG explains. */
 const struct foreign *foreign_find(const char *name);
+bool foreign_is_refused(const struct foreign *f, const char *value);
 
 #endif

@@ -182,10 +182,10 @@ const struct option options_server_table[] = {
              "two minutes while links between nodes are full"},
     {"--busy-reply-threshold", "MS", OPTION_MILLISECONDS,
      offsetof(struct options, node.script_time_ms),
-     .min = 1, .max = 86400000, .blocks = true,
+     .max = 86400000, .blocks = true,
      .topic = OPTION_TOPIC_TIMEOUTS,
-     .help = "how long a script may run. The scripts of one MULTI share this time. Default:\n"
-             "half of --request-timeout"},
+     .help = "how long a script may run; 0 for no limit. The scripts of one MULTI share this\n"
+             "time. Default: half of --request-timeout"},
     {"--election-timeout", "MS", OPTION_MILLISECONDS,
      offsetof(struct options, node.election_timeout_ms),
      .min = 50, .max = 60000, .fallback = "300",

@@ -9,10 +9,10 @@
 #include "config/sources_internal.h"
 #include "config/spelling.h"
 
+#define WILDCARDS "*?["
 #define LIST_SEPARATORS ", \t\r\n"
 
-/* Returns a string that lasts as long as the sources. */
-__attribute__((format(printf, 2, 3))) static char *keep(struct sources *s, const char *format, ...)
+char *sources_keep(struct sources *s, const char *format, ...)
 {
     va_list args;
     va_start(args, format);
@@ -26,19 +26,17 @@ __attribute__((format(printf, 2, 3))) static char *keep(struct sources *s, const
     return text;
 }
 
-static void add_note(struct sources *s, bool is_error, const char *text)
+void sources_add_note(struct sources *s, bool is_error, const char *text)
 {
     struct note note = {.is_error = is_error, .origin = s->at, .text = text};
     buf_append(&s->notes, &note, sizeof note);
     s->error_count += is_error ? 1 : 0;
 }
 
-#define refuse(s, ...) add_note((s), true, keep((s), __VA_ARGS__))
-#define warn(s, ...) add_note((s), false, keep((s), __VA_ARGS__))
-
-static bool is(const char *text, const char *other)
+void sources_refuse_unsupported(struct sources *s, const char *name, const char *reason)
 {
-    return text != NULL && strcmp(text, other) == 0;
+    refuse(s, "%s is not supported: %s. Remove the line", name, reason);
+    s->unsupported_count++;
 }
 
 /* ---- options --------------------------------------------------------------------------------- */
@@ -81,7 +79,7 @@ static const char *path_of(struct sources *s, const char *path)
     bool is_pipe = is(file, "/dev/stdin") || strstr(file, "/dev/fd/") == file ||
                    strstr(file, "/proc/") == file;
     bool stays = slash == NULL || is_pipe || path[0] == '/' || path[0] == '\0';
-    return keep(s, "%.*s%s", stays ? 0 : (int)(slash + 1 - file), file, path);
+    return sources_keep(s, "%.*s%s", stays ? 0 : (int)(slash + 1 - file), file, path);
 }
 
 /* Turns a host of Redis' `bind` into an address. With a dash before it, the machine may lack it. */
@@ -91,7 +89,8 @@ static const char *address_of(struct sources *s, const struct option *listen, co
     host = is(host, "*") ? "0.0.0.0" : is(host, "::*") ? "::" : host;
     const char *port = strrchr(listen->fallback, ':');
     bool is_ipv6 = host[0] != '[' && strchr(host, ':') != strrchr(host, ':');
-    const char *address = is_ipv6 ? keep(s, "[%s]%s", host, port) : keep(s, "%s%s", host, port);
+    const char *address =
+        is_ipv6 ? sources_keep(s, "[%s]%s", host, port) : sources_keep(s, "%s%s", host, port);
     if (address_host(bytes_of_text(address)).size == 0) {
         refuse(s, "bind takes only hosts; write listen HOST:PORT");
         return listen->fallback;
@@ -106,7 +105,7 @@ static const char *address_of(struct sources *s, const struct option *listen, co
 static const char *list_of(struct sources *s, const struct option *o, const struct directive *d)
 {
     struct buf list = buf_empty(BUF_UNBOUNDED);
-    char *rest = keep(s, "%s", d->value);
+    char *rest = sources_keep(s, "%s", d->value);
     for (const char *word = NULL; (word = strsep(&rest, LIST_SEPARATORS)) != NULL;) {
         word = word[0] == '\0' ? NULL : is(d->name, "bind") ? address_of(s, o, word) : word;
         if (word != NULL) {
@@ -114,7 +113,7 @@ static const char *list_of(struct sources *s, const struct option *o, const stru
         }
     }
     buf_append(&list, "", 1);
-    const char *text = keep(s, "%s", (const char *)list.data);
+    const char *text = sources_keep(s, "%s", (const char *)list.data);
     buf_deinit(&list);
     return text;
 }
@@ -131,11 +130,11 @@ static const char *value_of(struct sources *s, const struct option *o, const str
     if (is(o->value, "FILE") || is(o->value, "DIR")) {
         return path_of(s, d->value);
     }
-    char *value = keep(s, "%s", d->value);
+    char *value = sources_keep(s, "%s", d->value);
     for (char *c = value; *c != '\0' && (is(o->value, "WHEN") || is(o->value, "ENGINE")); c++) {
         *c = (char)tolower((unsigned char)*c);
     }
-    return value;
+    return s->at.source == SOURCE_FILE ? sources_nearest_value(s, o, value) : value;
 }
 
 /* Returns NULL, or what is wrong apart from the value itself. */
@@ -152,6 +151,9 @@ static const char *misuse_of(const struct sources *s,
     }
     if (d->word_count == 0 && o->type != OPTION_FLAG) {
         return "needs a value";
+    }
+    if (is(d->name, "bind") && d->value[0] == '\0') {
+        return "needs a host, since clients connect only by TCP";
     }
     if (d->word_count > 1 && !is_list(o) && !parser_is_amount(o) && !is(o->value, "LIST")) {
         return "takes one value; quote it if it has blanks";
@@ -194,9 +196,9 @@ static void take_option(struct sources *s, const struct option *o, const struct 
 
 /* ---- other directives ------------------------------------------------------------------------ */
 
-static void add_preset(struct sources *s, const struct directive *d)
+static void add_preset(struct sources *s, const struct directive *d, const char *value)
 {
-    struct preset preset = {keep(s, "%s", d->name), keep(s, "%s", d->value), s->at};
+    struct preset preset = {sources_keep(s, "%s", d->name), sources_keep(s, "%s", value), s->at};
     struct preset *all = (void *)s->presets.data;
     for (size_t i = 0; i < s->presets.size / sizeof preset; i++) {
         if (is(all[i].name, d->name)) {
@@ -217,8 +219,8 @@ static void note_unknown(struct sources *s, const struct directive *d)
         spelling_offer(&spelling, s->host.setting_name(i));
     }
     const char *meant = is(d->name, "password") ? "requirepass" : spelling.best;
-    const char *hint =
-        meant != NULL ? keep(s, "did you mean %s?", meant) : "`dougong server --help` lists them";
+    const char *hint = meant != NULL ? sources_keep(s, "did you mean %s?", meant)
+                                     : "`dougong server --help` lists them";
     if (s->at.source == SOURCE_VARIABLE) {
         warn(s, "unknown option, which is ignored; %s", hint);
     } else if (d->word_count == 0 || is(d->value, "=")) {
@@ -231,20 +233,21 @@ static void note_unknown(struct sources *s, const struct directive *d)
 
 static void take_setting(struct sources *s, const struct directive *d)
 {
-    struct error why;
+    struct error why = {0};
     enum status status = s->host.preset(s->host.settings, d->name, d->value, &why);
     const struct foreign *f = foreign_find(d->name);
     /* A variable such as DOUGONG_USER may be meant for an application. */
-    bool is_refused =
-        f != NULL && f->is_refused && s->at.source == SOURCE_FILE &&
-        (f->harmless == NULL || !bytes_equal_nocase(bytes_of_text(d->value), f->harmless));
+    bool is_refused = f != NULL && s->at.source == SOURCE_FILE && foreign_is_refused(f, d->value);
     /* CONFIG shows "protected-mode no", but unlike in Redis that opens nothing. */
     if (status == STATUS_OK && !is(d->name, "protected-mode")) {
-        add_preset(s, d);
+        if (why.code != STATUS_OK) {
+            warn(s, "%s counts as \"%s\" here", d->name, why.text);
+        }
+        add_preset(s, d, why.code != STATUS_OK ? why.text : d->value);
     } else if (status == STATUS_INVALID) {
         refuse(s, "%s: %s", d->name, why.text);
     } else if (is_refused) {
-        refuse(s, "%s is not supported: %s", d->name, f->reason);
+        sources_refuse_unsupported(s, d->name, f->reason);
     } else if (f != NULL || status == STATUS_UNSUPPORTED) {
         warn(s, "%s has no effect: %s", d->name, f != NULL ? f->reason : why.text);
     } else {
@@ -264,7 +267,7 @@ static void take(struct sources *s, const struct directive *d)
 
 /* ---- files ----------------------------------------------------------------------------------- */
 
-/* These are the files that are being read. Each has included the next. */
+/* These are the files that are being read. The last one comes first. */
 struct open_files {
     uint32_t depth;
     struct open_file {
@@ -273,11 +276,11 @@ struct open_files {
     } file[LIMIT_CONFIG_FILES];
 };
 
-/* With a dash before its name the file may be missing, as in a unit of systemd. */
-static void open_file(struct sources *s, struct open_files *files, const char *name)
+static void open_path(struct sources *s,
+                      struct open_files *files,
+                      const char *path,
+                      bool is_optional)
 {
-    bool is_optional = name[0] == '-';
-    const char *path = path_of(s, is_optional ? name + 1 : name);
     if (path[0] == '\0') {
         refuse(s, "the name of the configuration file is empty");
         return;
@@ -302,10 +305,43 @@ static void open_file(struct sources *s, struct open_files *files, const char *n
         s->file_count++;
         files->file[files->depth++] = (struct open_file){
             .at = {.source = SOURCE_FILE, .name = path},
-            .rest = bytes_of_text(keep(s, "%s", (const char *)text.data)),
+            .rest = bytes_of_text(sources_keep(s, "%s", (const char *)text.data)),
         };
     }
     buf_deinit(&text);
+}
+
+/* With a dash before its name the file may be missing, as in a unit of systemd. */
+static void open_file(struct sources *s, struct open_files *files, const char *name)
+{
+    bool is_optional = name[0] == '-';
+    open_path(s, files, path_of(s, is_optional ? name + 1 : name), is_optional);
+}
+
+/* As in Redis, a pattern may match nothing. The directory of the including file is no pattern. */
+static void open_matches(struct sources *s, struct open_files *files, const char *name)
+{
+    const char *path = path_of(s, name);
+    struct buf pattern = buf_empty(BUF_UNBOUNDED);
+    for (size_t i = 0; i < strlen(path) - strlen(name); i++) {
+        buf_printf(&pattern, "%s%c", strchr(WILDCARDS "\\", path[i]) != NULL ? "\\" : "", path[i]);
+    }
+    buf_append(&pattern, name, strlen(name) + 1);
+    struct buf found = buf_empty(BUF_UNBOUNDED);
+    struct error error;
+    uint32_t errors_before = s->error_count;
+    if (s->host.expand((const char *)pattern.data, &found, &error) != STATUS_OK) {
+        refuse(s, "%s: %s", path, error.text);
+    } else if (found.size == 0) {
+        open_path(s, files, path, true); /* The brackets may be part of its name. */
+    }
+    for (size_t at = found.size; at > 0 && s->error_count == errors_before; at--) {
+        if (at == 1 || found.data[at - 2] == '\0') {
+            open_path(s, files, sources_keep(s, "%s", (const char *)found.data + at - 1), false);
+        }
+    }
+    buf_deinit(&found);
+    buf_deinit(&pattern);
 }
 
 /* Returns the path of the file, or NULL if it was not read. */
@@ -322,7 +358,7 @@ static const char *read_file(struct sources *s, const char *name)
         }
         file->at.line++;
         s->at = file->at;
-        if (s->error_count >= LIMIT_CONFIG_ERRORS) {
+        if (s->error_count - s->unsupported_count >= LIMIT_CONFIG_ERRORS) {
             refuse(s, "too many errors; the rest is not read");
             break;
         }
@@ -330,9 +366,11 @@ static const char *read_file(struct sources *s, const char *name)
         const char *problem = directive_from_line(line, &s->scratch, &d);
         if (problem != NULL) {
             refuse(s, "%s", problem);
+        } else if (is(d.name, "include") && strpbrk(d.value, WILDCARDS) != NULL) {
+            open_matches(s, &files, d.value[0] == '-' ? d.value + 1 : d.value);
         } else if (is(d.name, "include")) {
             open_file(s, &files, d.value);
-        } else if (d.name[0] != '\0') {
+        } else if (d.name[0] != '\0' && !sources_put_off_guard(s, &d)) {
             take(s, &d);
         }
     }
@@ -354,7 +392,7 @@ static bool enter_variable(struct sources *s, const char *entry, struct directiv
         return false;
     }
     s->at = (struct origin){.source = SOURCE_VARIABLE,
-                            .name = keep(s, "%.*s", (int)strcspn(entry, "="), entry)};
+                            .name = sources_keep(s, "%.*s", (int)strcspn(entry, "="), entry)};
     /* An empty variable counts as unset, but a secret that got lost must not open the node. */
     return out->word_count > 0 || strstr(out->name, "requirepass") == out->name;
 }
@@ -412,7 +450,7 @@ static const char *find_file(struct sources *s, int arg_count, char **args)
         struct directive d;
         if (enter_variable(s, *entry, &d) && is(d.name, "config")) {
             *origin_of(s, "config") = s->at;
-            return keep(s, "%s", d.value);
+            return sources_keep(s, "%s", d.value);
         }
     }
     return flags.config;
@@ -480,6 +518,7 @@ struct sources *sources_read(const struct sources_host *host,
     s->host = *host;
     s->options = out_options;
     s->parser = (struct parser){.table = options_server_table, .to = out_options};
+    buf_init(&s->guards, BUF_UNBOUNDED);
     buf_init(&s->notes, BUF_UNBOUNDED);
     buf_init(&s->presets, BUF_UNBOUNDED);
     buf_init(&s->texts, BUF_UNBOUNDED);
@@ -491,7 +530,8 @@ struct sources *sources_read(const struct sources_host *host,
     read_variables(s);
     read_flags(s, arg_count, args);
     out_options->config = path;
-    if (s->error_count == 0) {
+    sources_judge_guards(s);
+    if (s->error_count == s->unsupported_count) {
         settle(s);
     }
     return s;
@@ -503,6 +543,7 @@ void sources_destroy(struct sources *s)
     for (size_t i = 0; i < s->texts.size / sizeof *texts; i++) {
         mem_free(texts[i]);
     }
+    buf_deinit(&s->guards);
     buf_deinit(&s->notes);
     buf_deinit(&s->presets);
     buf_deinit(&s->texts);

@@ -14,11 +14,16 @@ struct sources_host {
     char *const *variables; /* "NAME=VALUE", NULL-terminated */
     /* Appends as much of a file as `out` has room for. A missing file gives NOT_FOUND. */
     enum status (*read)(const char *path, struct buf *out, struct error *error);
+    /* Appends the paths that match a pattern of the shell, sorted and each with its NUL. */
+    enum status (*expand)(const char *pattern, struct buf *out, struct error *error);
+    /* Returns true if `hash` is the SHA-256 of the password, in hexadecimal. */
+    bool (*is_hash_of)(const char *hash, const char *password);
     /* Returns false if the host of this "host:port" is certainly not this machine. */
     bool (*has_address)(const char *address);
     /*
      * Returns OK if the setting now holds, and NOT_FOUND for an unknown name. The error says why
-     * for UNSUPPORTED, which is a setting without effect, and for INVALID.
+     * for UNSUPPORTED, which is a setting without effect, and for INVALID. With OK it is
+     * untouched, unless the nearest possible value holds instead: then its text is that value.
      */
     enum status (*preset)(struct settings *settings,
                           const char *name,

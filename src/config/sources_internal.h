@@ -2,6 +2,7 @@
 #ifndef CONFIG_SOURCES_INTERNAL_H
 #define CONFIG_SOURCES_INTERNAL_H
 
+#include "config/directive.h"
 #include "config/parser.h"
 #include "config/sources.h"
 
@@ -35,13 +36,38 @@ struct sources {
     bool is_bound;                          /* `listen` has come from `bind`, which has no ports. */
     uint32_t file_count;
     uint32_t error_count;
-    struct buf notes;   /* of struct note */
-    struct buf presets; /* of struct preset */
-    struct buf texts;   /* of pointers to all owned strings */
+    uint32_t unsupported_count; /* errors about lines that are right for Redis, and set no option */
+    struct buf guards;          /* of the lines that sources_guards.c has put off */
+    struct buf notes;           /* of struct note */
+    struct buf presets;         /* of struct preset */
+    struct buf texts;           /* of pointers to all owned strings */
     struct buf scratch;
 };
 
 /* Finds an option of the server by its name without the dashes, or returns NULL. */
 const struct option *sources_find_option(struct bytes name);
+/* Returns a string that lasts as long as the sources. */
+__attribute__((format(printf, 2, 3))) char *sources_keep(struct sources *s,
+                                                         const char *format,
+                                                         ...);
+
+/* A note is about what is being read. */
+void sources_add_note(struct sources *s, bool is_error, const char *text);
+#define refuse(s, ...) sources_add_note((s), true, sources_keep((s), __VA_ARGS__))
+#define warn(s, ...) sources_add_note((s), false, sources_keep((s), __VA_ARGS__))
+void sources_refuse_unsupported(struct sources *s, const char *name, const char *reason);
+
+/* Returns true, and keeps the line, if its meaning depends on lines that may still come. */
+bool sources_put_off_guard(struct sources *s, const struct directive *d);
+/* Judges those lines, when all sources are read. This may set the password. */
+void sources_judge_guards(struct sources *s);
+
+/* Returns the value, or with a warning the nearest one if only Redis takes it. */
+const char *sources_nearest_value(struct sources *s, const struct option *o, const char *value);
+
+static inline bool is(const char *text, const char *other)
+{
+    return text != NULL && strcmp(text, other) == 0;
+}
 
 #endif

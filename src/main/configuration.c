@@ -2,12 +2,14 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "acl/password.h"
 #include "adapters/uv/uv_env.h"
 #include "adapters/uv/uv_log.h"
 #include "base/mem.h"
@@ -36,6 +38,36 @@ static enum status read_file(const char *path, struct buf *out, struct error *er
         (void)close(fd);
     }
     return s;
+}
+
+/* A directory that cannot be read may hold the file with the password. */
+static int is_fatal(const char *path, int code)
+{
+    (void)path;
+    return code != ENOENT && code != ENOTDIR;
+}
+
+static enum status expand(const char *pattern, struct buf *out, struct error *error)
+{
+    glob_t found = {0};
+    int result = glob(pattern, 0, is_fatal, &found);
+    for (size_t i = 0; result == 0 && i < found.gl_pathc; i++) {
+        buf_append(out, found.gl_pathv[i], strlen(found.gl_pathv[i]) + 1);
+    }
+    globfree(&found);
+    return result == 0 || result == GLOB_NOMATCH
+               ? STATUS_OK
+               : error_set(error, STATUS_IO, "a directory cannot be read");
+}
+
+static bool is_hash_of(const char *hash, const char *password)
+{
+    struct digest digest = password_digest(bytes_of_text(password));
+    char text[2 * DIGEST_BYTES + 1];
+    for (size_t i = 0; i < DIGEST_BYTES; i++) {
+        (void)snprintf(text + 2 * i, sizeof text - 2 * i, "%02x", digest.bytes[i]);
+    }
+    return strcmp(hash, text) == 0;
 }
 
 static bool has_address(const char *address)
@@ -152,6 +184,8 @@ bool configuration_load(struct configuration *c, int arg_count, char **args)
     const struct sources_host host = {
         .variables = environ,
         .read = read_file,
+        .expand = expand,
+        .is_hash_of = is_hash_of,
         .has_address = has_address,
         .preset = setting_preset,
         .setting_name = setting_name_at,

@@ -146,6 +146,8 @@ static struct node_options node_options_of(const struct configuration *c, struct
         .settings = &c->settings,
         .maxmemory = c->maxmemory,
         .is_maxmemory_flag = c->is_maxmemory_flag,
+        .is_script_time_given =
+            sources_source_of(c->sources, "busy-reply-threshold") != SOURCE_DEFAULT,
         .config_file = c->file,
         .open_engine = is_mem ? open_mem : NULL,
         .is_store_volatile = is_mem,

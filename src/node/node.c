@@ -468,8 +468,8 @@ static void create_catalog(struct node *node)
     };
     scripts_init(&node->scripts, node->env, router_request_timeout_ms(node->router));
     uint32_t script_time_ms = node->options.config.script_time_ms;
-    node->settings.script_time_ms =
-        script_time_ms > 0 ? script_time_ms : node->scripts.time_limit_ms;
+    bool is_given = script_time_ms > 0 || node->options.is_script_time_given;
+    node->settings.script_time_ms = is_given ? script_time_ms : node->scripts.time_limit_ms;
     node->catalog = catalog_create(&options);
     node->scripts.functions = catalog_functions(node->catalog);
 }

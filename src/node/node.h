@@ -103,6 +103,7 @@ struct node_options {
     const char *config_file;         /* INFO and CONFIG only show it. It may be NULL. */
     struct evict_change maxmemory;   /* the options among maxmemory and its policy */
     bool is_maxmemory_flag;          /* One came as a flag, which no earlier build has ignored. */
+    bool is_script_time_given;       /* Then a time of 0 means no limit, and not the default. */
     /* Supplies process facts for INFO. It may be NULL. */
     void (*describe_process)(struct node_process *out);
     /* This runs at the end of a turn in which a client sent SHUTDOWN or the node was removed, and

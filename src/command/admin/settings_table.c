@@ -18,6 +18,8 @@
 #define BULK_BYTES_MIN (1024 * 1024)
 #define KEEPALIVE_S_MAX 32767
 #define CLIENTS_MAX 4294967295
+/* These are the classes of key misses, and those that Redis 8 has added. */
+#define EVENTS_OF_REDIS_ONLY "mocaSTIV"
 
 static void show_hosts(const struct command_admin *admin, struct buf *out);
 static void show_port(const struct command_admin *admin, struct buf *out);
@@ -149,7 +151,7 @@ const struct setting setting_table[] = {
     IMMUTABLE("supervised", "no"),
     IMMUTABLE("syslog-enabled", "no"),
     {.name = "loglevel", .type = SETTING_CHOICE, .show = show_log_level,
-     .choices = "debug, verbose, notice, warning"},
+     .choices = "debug, verbose, notice, warning, nothing"},
 
     /* Limits. */
     {.name = "client-output-buffer-limit", .type = SETTING_OUTPUT, .change = SETTING_LIVE,
@@ -610,6 +612,39 @@ static bool is_threshold(const struct setting *s)
     return s->offset >= first && s->offset < first + sizeof(struct settings_thresholds);
 }
 
+/* Appends the nearest possible value if Redis takes the text and this server does not. */
+static bool find_nearest(const struct setting *s, const char *text, struct buf *out)
+{
+    if (s->type == SETTING_EVENTS) {
+        for (const char *at = text; *at != '\0'; at++) {
+            buf_append(out, at, strchr(EVENTS_OF_REDIS_ONLY, *at) == NULL ? 1 : 0);
+        }
+        return out->size < strlen(text);
+    }
+    int64_t value = 0;
+    buf_printf(out, "%" PRId64, s->limit);
+    return s->limit > 0 && bytes_to_i64(bytes_of_text(text), &value) && value > s->limit;
+}
+
+static bool preset_nearest(const struct setting *s,
+                           const struct command_admin *admin,
+                           const char *text,
+                           struct error *out_taken)
+{
+    char problem[SETTING_PROBLEM_BYTES];
+    int64_t value = 0;
+    struct buf nearest = buf_empty(BUF_UNBOUNDED);
+    bool is_taken = find_nearest(s, text, &nearest) &&
+                    setting_accepts(s, admin, buf_bytes(&nearest), &value, problem);
+    if (is_taken) {
+        setting_apply(s, admin, value);
+        buf_append(&nearest, "", 1);
+        (void)error_set(out_taken, STATUS_UNSUPPORTED, "%s", (const char *)nearest.data);
+    }
+    buf_deinit(&nearest);
+    return is_taken;
+}
+
 enum status setting_preset(struct settings *settings,
                            const char *name,
                            const char *text,
@@ -633,11 +668,11 @@ enum status setting_preset(struct settings *settings,
                    ? error_set(error, STATUS_UNSUPPORTED, "all replicas must store the same bytes")
                    : STATUS_OK;
     }
-    if (s->type == SETTING_NUMBER && s->limit > 0 && value > s->limit) {
-        return error_set(error, STATUS_INVALID, "must be at most %" PRId64, s->limit);
+    if (preset_nearest(s, &admin, text, error)) {
+        return STATUS_OK;
     }
     /* Every redis.conf has limits of output that this server lacks. */
-    bool is_wrong = s->change == SETTING_LIVE && s->type != SETTING_OUTPUT;
+    bool is_wrong = s->change == SETTING_LIVE && s->type != SETTING_OUTPUT && !is_threshold(s);
     return error_set(error, is_wrong ? STATUS_INVALID : STATUS_UNSUPPORTED, "%s", problem);
 }
 
