@@ -1,11 +1,10 @@
 """The main workloads, which have budgets of instructions and train the compiler."""
 
 import hashlib
-import os
 import random
-import signal
 from typing import Callable, NamedTuple
 
+from clocks import paused
 from lib import Client, ReplyError, check
 
 PATIENCE_SECONDS = 120
@@ -51,8 +50,7 @@ def set_(_):
     return [("SET", any_of("key"), VALUE)]
 
 
-# A budget is a tenth above the figure, plus the heartbeats of a slow run. Scripts get more, because
-# the leader starts one anew that outlasts its turn.
+# A budget is at least a tenth above its figure in bench/README.md.
 WORKLOADS = {
     "get": Workload(get, 1, (15000, 3200)),
     "get-16": Workload(get, 16, (7300, 700)),
@@ -96,10 +94,8 @@ def run_round(node, clients, workload, numbers):
     """The node is stopped while the commands arrive, so that they always share one turn."""
     size = range(workload.pipeline)
     batches = [[c for _ in size for c in workload.unit(next(numbers))] for _ in clients]
-    node.process.send_signal(signal.SIGSTOP)
-    os.waitpid(node.process.pid, os.WUNTRACED)
-    for client, batch in zip(clients, batches):
-        client.send(b"".join(Client.encode(*command) for command in batch))
-    node.process.send_signal(signal.SIGCONT)
+    with paused(node):
+        for client, batch in zip(clients, batches):
+            client.send(b"".join(Client.encode(*command) for command in batch))
     for client, batch in zip(clients, batches):
         check_replies([client.read() for _ in batch])

@@ -2,7 +2,9 @@
 """The main workloads stay within their budgets of instructions, as callgrind counts them.
 
 A figure is what the loop of one node executes for one unit, such as a command or a transaction,
-outside the kernel. Unlike time it hardly depends on what else the machine does.
+outside the kernel. The nodes' time passes 256 times slower meanwhile, which makes up for callgrind
+and for a busy machine. Otherwise a slow run would have more heartbeats, sample more hot keys, and
+cut more entries and scripts short.
 
 WORKLOADS=get,set chooses rows. PROFILES=DIR keeps their profiles for callgrind_annotate.
 """
@@ -16,12 +18,16 @@ import subprocess
 from pathlib import Path
 
 import helpers  # noqa: F401
+from clocks import SlowTime
 from cluster import Cluster, Node
-from lib import Skipped, check, free_port, long, run, temp_dir, wait_until
+from lib import Skipped, check, free_port, long, run, temp_dir
 from workloads import CLIENTS, PATIENCE_SECONDS, WORKLOADS, check_replies, fill, run_round
 
 WATCHDOG_SECONDS = 400
 ROUNDS = 8
+# Callgrind counts `rep movsb` once for each byte, and the CPU's model decides from which size on libc
+# uses it. With these thresholds, libc copies and fills in loops of vector instructions.
+TUNABLES = ":".join(f"glibc.cpu.x86_rep_{name}_threshold={2**30}" for name in ("movsb", "stosb"))
 
 
 class CountedNode(Node):
@@ -29,6 +35,7 @@ class CountedNode(Node):
         super().__init__(cluster, number, free_port())
         self.folder = Path(temp_dir())
         self.pipes = f"--vgdb-prefix={self.folder}/pipe"
+        self.environment = [f"GLIBC_TUNABLES={TUNABLES}"]
 
     def argv(self):
         options = ["--tool=callgrind", "--instr-atstart=no", "--separate-threads=yes", self.pipes]
@@ -54,19 +61,18 @@ def start():
     patience = ["--election-timeout", "5s", "--request-timeout", "60s", "--cache-memory", "256mb"]
     cluster = Cluster(0, 1, [*patience, "--io-threads", "1"])
     cluster.nodes += [CountedNode(cluster, number) for number in (1, 2, 3)]
+    slow_time = SlowTime(cluster.nodes)
     cluster.spawn()
     cluster.wait_ready(seconds=PATIENCE_SECONDS)
     fill(cluster)
+    slow_time.begin()
     number = cluster.leaders()[1]
     return cluster.nodes[number - 1], cluster.nodes[number % 3]
 
 
-def wait_applied(leader, follower):
-    def applied(node):
-        return node.cluster.rows(node, "GROUPS")[1]["applied"]
-
-    index = applied(leader)
-    wait_until(lambda: applied(follower) >= index, PATIENCE_SECONDS, "the follower has all entries")
+def wait_applied(follower):
+    with follower.client(PATIENCE_SECONDS) as reader:
+        reader.call("EXISTS", "key")  # This waits for the entries, and costs less than polling.
 
 
 def measure(name, leader, follower):
@@ -76,13 +82,12 @@ def measure(name, leader, follower):
     clients = [gateway.client(PATIENCE_SECONDS) for _ in range(CLIENTS)]
     numbers = iter(range((ROUNDS + 1) * CLIENTS * workload.pipeline))
     run_round(gateway, clients, workload, numbers)
-    wait_applied(leader, follower)
+    wait_applied(follower)
     for node in (leader, follower):
         node.count("before")  # Callgrind's own "zero" leaves some counters standing.
     for _ in range(ROUNDS):
         run_round(gateway, clients, workload, numbers)
-    with follower.client(PATIENCE_SECONDS) as reader:
-        reader.call("EXISTS", "key")  # This waits for the entries, and costs less than polling.
+    wait_applied(follower)
     totals = leader.count(f"{name}.leader"), follower.count(f"{name}.follower")
     for client in clients:
         client.close()
@@ -95,7 +100,7 @@ def test_workloads_keep_their_budgets():
         raise Skipped("the budgets are those of x86-64")
     nodes = start()
     for node in nodes:
-        with node.client(PATIENCE_SECONDS) as client:  # Under callgrind every command is slow.
+        with node.client(PATIENCE_SECONDS) as client:  # A round may take seconds.
             check_replies([client.call("CONFIG", "SET", "slowlog-log-slower-than", 10**9)])
         node.tell("instrumentation", "on")
     over = []
