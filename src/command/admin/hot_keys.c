@@ -78,28 +78,24 @@ static int compare_names(const void *left, const void *right)
     return order;
 }
 
-/* Most sampled keys are new. Without a branch, the compiler compares several places at once. */
-static bool has_checksum(const struct hot_keys *h, uint32_t checksum)
+static void find_floor(struct hot_keys *h)
 {
-    uint32_t count = 0;
+    h->floor = UINT64_MAX;
+    h->cursor = 0;
     for (size_t i = 0; i < HOT_KEYS_PLACES; i++) {
-        count += h->checksums[i] == checksum ? 1 : 0;
+        h->floor = MIN(h->floor, h->ranks[i]);
     }
-    return count > 0;
 }
 
-static size_t lowest_place(const struct hot_keys *h)
+/* Ranks only rise between two ticks, and many share the lowest, so one pass serves many keys. */
+static size_t lowest_place(struct hot_keys *h)
 {
-    const uint64_t *lowest = h->ranks;
-    uint64_t rank = *lowest;
-#pragma GCC unroll 16
-    for (const uint64_t *at = h->ranks; at < h->ranks + HOT_KEYS_PLACES; at++) {
-        if (*at < rank) {
-            lowest = at;
-            rank = *at;
+    while (h->ranks[h->cursor] != h->floor) {
+        if (++h->cursor == HOT_KEYS_PLACES) {
+            find_floor(h);
         }
     }
-    return (size_t)(lowest - h->ranks);
+    return h->cursor;
 }
 
 /* Returns the key's place. A new key gets the one with the lowest rank, and keeps that rank. */
@@ -111,9 +107,11 @@ static size_t place_of(struct hot_keys *h, uint8_t database, struct bytes key)
         .checksum = crc32c(0, key.data, key.size),
         .database = database,
     };
-    size_t end = has_checksum(h, name.checksum) ? HOT_KEYS_PLACES : 0;
-    for (size_t i = 0; i < end; i++) {
-        if (h->checksums[i] == name.checksum && h->ranks[i] > 0 &&
+    uint8_t tag = (uint8_t)name.checksum;
+    const uint8_t *end = h->tags + HOT_KEYS_PLACES;
+    for (const uint8_t *at = h->tags; (at = memchr(at, tag, (size_t)(end - at))) != NULL; at++) {
+        size_t i = (size_t)(at - h->tags);
+        if (h->places[i].key.checksum == name.checksum && h->ranks[i] > 0 &&
             compare_names(&h->places[i].key, &name) == 0) {
             return i;
         }
@@ -127,7 +125,7 @@ static size_t place_of(struct hot_keys *h, uint8_t database, struct bytes key)
     name.slot = slot_of_key(key);
     place->key = name;
     place->samples = 0;
-    h->checksums[lowest] = name.checksum;
+    h->tags[lowest] = tag;
     return lowest;
 }
 
@@ -179,6 +177,7 @@ void hot_keys_tick(struct hot_keys *h, uint64_t now_ms)
         h->places[i].key.reads = decayed(h->places[i].key.reads);
         h->places[i].key.writes = decayed(h->places[i].key.writes);
     }
+    find_floor(h);
     set_stride(h, h->demand / HOT_KEYS_SAMPLES);
     h->demand = 0;
     count_down(h);

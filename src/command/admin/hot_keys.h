@@ -43,7 +43,9 @@ struct hot_keys {
     struct prng prng;
     /* A rank is a key's count, plus the rank of the key whose place it took. 0 is a free place. */
     uint64_t ranks[HOT_KEYS_PLACES];
-    uint32_t checksums[HOT_KEYS_PLACES];
+    uint64_t floor; /* No rank is lower, and those before the cursor are higher. */
+    size_t cursor;
+    uint8_t tags[HOT_KEYS_PLACES]; /* the low bytes of the checksums, which memchr can search */
     struct hot_keys_place places[HOT_KEYS_PLACES];
 };
 

@@ -130,6 +130,24 @@ TEST(only_the_hot_key_shows_among_very_many)
     CHECK(is_near(top[0].reads, 1000, 25));
 }
 
+TEST(a_new_key_takes_the_first_place_of_the_lowest_rank)
+{
+    begin();
+    for (unsigned number = 0; number < 3000; number++) {
+        size_t lowest = 0;
+        for (size_t i = 0; i < HOT_KEYS_PLACES; i++) {
+            lowest = table.ranks[i] < table.ranks[lowest] ? i : lowest;
+        }
+        uint64_t before = table.ranks[lowest];
+        unsigned times = 1 + number % 2;
+        get_number(number, times);
+        CHECK_EQ(table.ranks[lowest], before + (uint64_t)times * HOT_KEYS_UNIT);
+        if (number % 100 == 99 && number > 200) {
+            tick();
+        }
+    }
+}
+
 TEST(samples_are_bounded_in_a_burst_and_dense_again_after_it)
 {
     begin();
