@@ -26,6 +26,11 @@ enum level {
     LEVEL_HIGH,
 };
 
+static uint64_t high_bytes(const struct disk_look *look)
+{
+    return look->reserve + look->reserve / 4 + (look->file.exists ? 0 : look->file.bytes);
+}
+
 /*
  * Creating the reserve file must not push the disk below the reserve again, or the state would
  * flap. Below the reserve the file gets deleted, so its bytes count as free.
@@ -38,8 +43,7 @@ static enum level level_of(const struct disk_look *look)
         enum level more = free < threshold + threshold / 2 ? LEVEL_SCARCE : LEVEL_LOW;
         return free < threshold ? LEVEL_SPENT : more;
     }
-    uint64_t high = look->reserve + look->reserve / 4 + (look->file.exists ? 0 : look->file.bytes);
-    return look->free > high ? LEVEL_HIGH : LEVEL_BETWEEN;
+    return look->free > high_bytes(look) ? LEVEL_HIGH : LEVEL_BETWEEN;
 }
 
 enum disk_state disk_judge(enum disk_state state,
@@ -260,11 +264,13 @@ static void log_state(struct disk_watch *w)
     bool shows_space = w->is_failing && w->free > w->reserve;
     env_log(w->env,
             w->state == DISK_STATE_OK ? ENV_LEVEL_INFO : ENV_LEVEL_WARNING,
-            "%s data=%s free_bytes=%" PRIu64 " reserve_bytes=%" PRIu64 "%s%s",
+            "%s data=%s free_bytes=%" PRIu64 " reserve_bytes=%" PRIu64 " needed_bytes=%" PRIu64
+            "%s%s",
             texts[w->state][0],
             w->dir,
             w->free,
             w->reserve,
+            w->resume + 1,
             texts[w->state][1],
             shows_space ? DISK_QUOTA_HINT : "");
 }
@@ -284,6 +290,7 @@ static void take_look(struct disk_watch *w)
     w->free = w->look.free;
     w->total = w->look_total;
     w->reserve = w->look.reserve;
+    w->resume = high_bytes(&w->look);
     w->released = w->look_released;
     w->missing = w->look_missing;
     w->looks++;

@@ -98,6 +98,7 @@ struct disk_watch {
     uint64_t free;         /* free bytes at the last check */
     uint64_t total;
     uint64_t reserve;  /* 0 before the first check */
+    uint64_t resume;   /* With more than this free, a full disk takes writes again. */
     uint64_t looks;    /* number of completed checks */
     uint64_t released; /* size of a reserve file that the last check deleted; not in `free` */
     uint64_t missing;  /* how much of `free` the reserve files have yet to take */
