@@ -18,7 +18,8 @@
 void cluster_reachability_tick(struct cluster *c)
 {
     struct reachability *r = &c->reachability;
-    if (r->is_confirmed || c->options.level_newest < LEVEL_ENDPOINTS) {
+    /* Until there is a map, a node refuses all calls from those with higher numbers. */
+    if (r->is_confirmed || c->map->epoch == 0 || c->options.level_newest < LEVEL_ENDPOINTS) {
         return;
     }
     r->waited_ms += NODE_MEMBERS_MS;
