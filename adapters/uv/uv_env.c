@@ -16,6 +16,7 @@
 #define FILE_LIMIT_USED_MAX 1048576u
 /* This share of the connections is left for peers, and for refusing clients. */
 #define SPARE_FILES_PARTS 32u
+#define SPARE_FILES_MIN 16u
 #define SPARE_FILES_MAX 320u
 
 /* ---- log and halt ---------------------------------------------------------------------------- */
@@ -164,6 +165,14 @@ static void catch_signal(struct uv_env *env, int number)
     ensure(failed == 0);
 }
 
+void uv_env_on_starved(struct uv_env *env,
+                       void (*starved)(void *owner, const char *address),
+                       void *owner)
+{
+    env->starved = starved;
+    env->starved_owner = owner;
+}
+
 void uv_env_on_signal(struct uv_env *env,
                       void (*signalled)(void *owner, int signal_number),
                       void *owner)
@@ -235,7 +244,9 @@ static uint32_t op_clients_max(struct env *port)
         env->conn_count_max += files - env->files_granted;
         env->files_granted = files;
     }
-    return env->conn_count_max - MIN(env->conn_count_max / SPARE_FILES_PARTS, SPARE_FILES_MAX);
+    unsigned least = MIN(env->conn_count_max / 2, SPARE_FILES_MIN);
+    unsigned spare = MIN(env->conn_count_max / SPARE_FILES_PARTS, SPARE_FILES_MAX);
+    return env->conn_count_max - MAX(spare, least);
 }
 
 static const struct env_ops ops = {

@@ -64,6 +64,11 @@ void uv_env_on_signal(struct uv_env *env,
                       void (*signalled)(void *owner, int signal_number),
                       void *owner);
 
+/* Calls starved() whenever a connection has to wait at that address for a descriptor (UV-5). */
+void uv_env_on_starved(struct uv_env *env,
+                       void (*starved)(void *owner, const char *address),
+                       void *owner);
+
 /* Keeps SIGHUP from ever ending the process. Call it before any other thread exists. */
 void uv_block_sighup(void);
 /* Makes the blocked SIGHUP call that signalled() too, also an earlier one. Call it at most once. */

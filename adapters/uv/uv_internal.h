@@ -58,6 +58,8 @@ struct uv_env {
     int sighup_fd;
     void (*signalled)(void *owner, int signal_number);
     void *signal_owner;
+    void (*starved)(void *owner, const char *address);
+    void *starved_owner;
 
     uv_poll_t hangups; /* polls hangup_fd */
     int hangup_fd;     /* epoll set of the connections that have a broken() callback */

@@ -471,6 +471,9 @@ static void pause_accepting(struct listener *l, int error)
 {
     (void)uv_poll_stop(&l->poll); /* always 0 */
     env_timer_start(&l->env->port, &l->retry, ACCEPT_PAUSE_MS);
+    if (l->env->starved != NULL && l->port->own_files == 0) {
+        l->env->starved(l->env->starved_owner, l->address);
+    }
     uint64_t now_us = env_now_us(&l->env->port);
     if (!l->has_logged || now_us - l->logged_us >= ACCEPT_LOG_INTERVAL_US) {
         l->has_logged = true;

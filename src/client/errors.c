@@ -11,6 +11,9 @@ static const struct {
     enum client_error kind;
 } rows[] = {
     {"TRYAGAIN *", CLIENT_TRY_AGAIN},
+    {ERROR_NOT_FORMED "*", CLIENT_NOT_FORMED},
+    {ERROR_NOT_JOINED "*", CLIENT_NOT_JOINED},
+    {ERROR_TOO_MANY_CLIENTS, CLIENT_NO_ROOM},
     {"CLUSTERDOWN *", CLIENT_CLUSTER_DOWN},
     {"UNKNOWNRESULT *", CLIENT_UNKNOWN_RESULT},
     {"LOADING *", CLIENT_LOADING},
@@ -55,5 +58,5 @@ enum client_error client_error_of(const struct resp_value *reply)
 bool client_error_is_transient(enum client_error e)
 {
     return e == CLIENT_TRY_AGAIN || e == CLIENT_CLUSTER_DOWN || e == CLIENT_UNKNOWN_RESULT ||
-           e == CLIENT_CLOCK_AHEAD;
+           e == CLIENT_CLOCK_AHEAD || e == CLIENT_NOT_FORMED || e == CLIENT_NOT_JOINED;
 }

@@ -8,6 +8,9 @@ enum client_error {
     CLIENT_NO_ERROR,
     CLIENT_TRY_AGAIN,
     CLIENT_CLUSTER_DOWN,
+    CLIENT_NOT_FORMED, /* The node is a founder that waits for the others. */
+    CLIENT_NOT_JOINED,
+    CLIENT_NO_ROOM, /* The node has refused the connection. */
     CLIENT_UNKNOWN_RESULT,
     CLIENT_CLOCK_AHEAD, /* That is the gateway's fault, so the next node may do better. */
     CLIENT_LOADING,

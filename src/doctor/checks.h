@@ -23,6 +23,7 @@ struct exam {
     enum attendance attendance[LIMIT_NODES + 1];
     uint32_t stalled_groups[LIMIT_NODES + 1];
     bool is_formed;
+    bool is_broken; /* An earlier check has found that. */
 };
 
 /* Returns the next node that has reported, or 0. */
@@ -39,6 +40,16 @@ static inline const struct health *exam_health(const struct exam *e, uint32_t no
 static inline uint64_t exam_figure(const struct exam *e, uint32_t node, enum health_figure figure)
 {
     return exam_health(e, node)->figures[figure];
+}
+
+/* Siblings report equal parts of what an operator gives their server. */
+static inline uint64_t exam_server_figure(const struct exam *e,
+                                          uint32_t node,
+                                          enum health_figure figure)
+{
+    uint64_t siblings = exam_figure(e, node, HEALTH_SIBLINGS);
+    return exam_figure(e, node, figure) *
+           (siblings > 0 && siblings <= LIMIT_SIBLINGS ? siblings : 1);
 }
 
 /* Returns true if some group has a majority only with the help of the finding's nodes. */
@@ -60,10 +71,15 @@ typedef void check_fn(const struct exam *e, struct finding *f);
 
 /* checks_blocking.c */
 check_fn check_awaiting_restore, check_lock_delay, check_clients_paused, check_long_script;
+/* checks_clients.c; the first looks for the cause that failures.def gives its finding. */
+check_fn check_failures, check_unexplained, check_maxclients, check_file_limit, check_buffer_memory,
+    check_output_unread;
+/* checks_ports.c */
+check_fn check_port_missing, check_address_unusable, check_port_unreachable;
 /* checks_cluster.c */
 check_fn check_not_formed, check_majority_lost, check_no_leader, check_loading, check_tree_closed,
     check_node_down, check_node_joining, check_node_silent, check_link_down, check_no_spare,
-    check_replica_lags, check_port_unreachable, check_peer_unreachable, check_second_cluster;
+    check_replica_lags, check_not_joined, check_peer_unreachable, check_second_cluster;
 check_fn check_copies_missing, check_copies_option;
 /* checks_links.c; the second is a part of check_replica_lags. */
 check_fn check_link_full, add_voters_behind_in_time;

@@ -107,15 +107,10 @@ void check_node_silent(const struct exam *e, struct finding *f)
     }
 }
 
-void check_port_unreachable(const struct exam *e, struct finding *f)
+void check_not_joined(const struct exam *e, struct finding *f)
 {
-    exam_each(n, e) {
-        if (e->checkup->nodes[n].problem != NULL) {
-            finding_add(f,
-                        n,
-                        "runs, but cannot be asked from here (%s)",
-                        e->checkup->nodes[n].problem);
-        }
+    if (e->checkup->guest != NULL) {
+        buf_printf(&f->what, "A node runs, but is no member (%s).", e->checkup->guest);
     }
 }
 

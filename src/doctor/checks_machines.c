@@ -52,16 +52,47 @@ static struct spread spread_of(const struct exam *e, enum health_figure figure)
 
 /* ---- disks ----------------------------------------------------------------------------------- */
 
+/* Returns the free space at which no finding is left, even after the reserve files are made. */
+static uint64_t ample_mib(const struct exam *e, uint32_t node)
+{
+    uint64_t siblings = exam_figure(e, node, HEALTH_SIBLINGS);
+    uint64_t most = FILLING_BYTES_MAX * MAX(siblings, 1);
+    uint64_t part = exam_server_figure(e, node, HEALTH_DISK_TOTAL_BYTES) / FILLING_PART;
+    uint64_t reserves = 2 * exam_server_figure(e, node, HEALTH_DISK_RESERVE_BYTES);
+    part = MIN(part, most);
+    return (MAX(part, reserves) + exam_server_figure(e, node, HEALTH_DISK_MISSING_BYTES)) / MIB + 1;
+}
+
+/* The figures are those of the whole server, as df(1) and its options have them. */
 static void add_disk(const struct exam *e, uint32_t node, const char *state, struct finding *f)
 {
+    uint64_t left = exam_server_figure(e, node, HEALTH_DISK_FREE_BYTES);
+    uint64_t resume = exam_server_figure(e, node, HEALTH_DISK_RESUME_BYTES);
+    struct buf goal = buf_empty(BUF_UNBOUNDED);
+    if (exam_figure(e, node, HEALTH_IS_DISK_FULL) == 0 || resume == 0) {
+        buf_printf(&goal, "It is out of danger with %" PRIu64 " MiB free", ample_mib(e, node));
+    } else if (left <= resume) {
+        buf_printf(&goal,
+                   "It takes writes again with %" PRIu64
+                   " MiB free, and is out of danger with %" PRIu64 " MiB",
+                   resume / MIB + 1,
+                   ample_mib(e, node));
+    } else {
+        buf_printf(&goal,
+                   "Writes fail despite that space, so its quota must allow %" PRIu64 " MiB more",
+                   resume / MIB + 1);
+    }
     finding_add(f,
                 node,
                 "has a disk that is %s: %" PRIu64 " of %" PRIu64
-                " MiB are free, and the reserve is %" PRIu64 " MiB",
+                " MiB are free, and the reserve is %" PRIu64 " MiB. %.*s",
                 state,
-                exam_figure(e, node, HEALTH_DISK_FREE_BYTES) / MIB,
-                exam_figure(e, node, HEALTH_DISK_TOTAL_BYTES) / MIB,
-                exam_figure(e, node, HEALTH_DISK_RESERVE_BYTES) / MIB);
+                left / MIB,
+                exam_server_figure(e, node, HEALTH_DISK_TOTAL_BYTES) / MIB,
+                exam_server_figure(e, node, HEALTH_DISK_RESERVE_BYTES) / MIB,
+                (int)goal.size,
+                (const char *)goal.data);
+    buf_deinit(&goal);
 }
 
 void check_disk_full(const struct exam *e, struct finding *f)

@@ -41,6 +41,18 @@ void checkup_merge(struct checkup *c, const struct checkup *other)
     }
 }
 
+bool checkup_endpoint(const struct map *map,
+                      uint32_t node,
+                      enum endpoint kind,
+                      char out_address[MAP_WORD_BYTES])
+{
+    const struct map_node *row = map_node(map, node);
+    const char *told = kind == ENDPOINT_PLAIN ? row->profile.client : row->endpoints.at[kind - 1];
+    map_callable(&row->profile, told, out_address);
+    return told[0] != '\0' &&
+           (kind != ENDPOINT_PLAIN || strcmp(told, row->endpoints.at[ENDPOINT_TLS - 1]) != 0);
+}
+
 void checkup_write(const struct checkup *c, struct buf *out)
 {
     struct buf part = buf_empty(MAP_TEXT_BYTES_MAX);

@@ -194,6 +194,7 @@ void diagnosis_init(struct diagnosis *d, const struct checkup *c)
         checks[i].run(&e, &f);
         if (f.what.size > 0) {
             insert(d, &checks[i], &f);
+            e.is_broken = d->verdict == SEVERITY_BROKEN;
         }
     }
 }
@@ -217,6 +218,21 @@ void diagnosis_init_unreachable(struct diagnosis *d, const char *said)
 void diagnosis_init_without_login(struct diagnosis *d, const char *said)
 {
     init_alone(d, &without_login, "No node that was named reaches a majority.", said);
+}
+
+void diagnosis_init_not_formed(struct diagnosis *d, const char *said)
+{
+    init_alone(d, &founders_wait, "The cluster has not formed yet.", said);
+}
+
+void diagnosis_init_not_joined(struct diagnosis *d, const char *said)
+{
+    init_alone(d, &only_guests, "No node that was named has joined a cluster.", said);
+}
+
+void diagnosis_init_without_room(struct diagnosis *d, const char *said)
+{
+    init_alone(d, &without_room, "No node that was named has room for a client.", said);
 }
 
 void diagnosis_deinit(struct diagnosis *d)

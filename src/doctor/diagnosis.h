@@ -5,7 +5,7 @@
 #include "doctor/checkup.h"
 
 /* Each check has at most one finding, which names all nodes that it concerns. */
-#define DIAGNOSIS_FINDINGS_MAX 48u
+#define DIAGNOSIS_FINDINGS_MAX 72u
 
 /* The highest severity is the verdict, and the exit status of `dougong doctor`. */
 enum severity {
@@ -35,6 +35,9 @@ void diagnosis_init(struct diagnosis *d, const struct checkup *c);
 /* These stand in if there is no checkup. `said` is what came of asking. */
 void diagnosis_init_unreachable(struct diagnosis *d, const char *said);
 void diagnosis_init_without_login(struct diagnosis *d, const char *said);
+void diagnosis_init_not_formed(struct diagnosis *d, const char *said);
+void diagnosis_init_not_joined(struct diagnosis *d, const char *said);
+void diagnosis_init_without_room(struct diagnosis *d, const char *said);
 void diagnosis_deinit(struct diagnosis *d);
 
 /* output.c */

@@ -40,6 +40,26 @@ static void write_numbers(const uint64_t *numbers, uint32_t count, struct buf *o
     }
 }
 
+static void write_failures(const struct health *h, struct buf *out)
+{
+    struct buf section = buf_empty(BUF_UNBOUNDED);
+    for (uint32_t cause = 0; cause < FAILURE_CAUSE_COUNT; cause++) {
+        const struct failure_summary *s = &h->failures[cause];
+        if (s->count > 0) {
+            buf_append_u32(&section, cause);
+            buf_append_u32(&section, s->count);
+            buf_append_u32(&section, s->age_ms);
+            buf_append_sized(&section, s->last.port);
+            buf_append_sized(&section, s->last.client);
+            buf_append_sized(&section, s->last.reason);
+        }
+    }
+    if (section.size > 0) {
+        buf_append_sized(out, buf_bytes(&section));
+    }
+    buf_deinit(&section);
+}
+
 void health_write(const struct health *h, struct buf *out)
 {
     write_numbers(h->figures, HEALTH_FIGURE_COUNT, out);
@@ -50,6 +70,7 @@ void health_write(const struct health *h, struct buf *out)
     buf_append_sized(out, h->peers);
     buf_append_sized(out, h->replicas);
     buf_append_sized(out, h->links);
+    write_failures(h, out);
 }
 
 static uint64_t decode_figure(struct decoder *d)
@@ -75,6 +96,25 @@ static struct bytes decode_records(struct decoder *d, size_t record_bytes, size_
     return records;
 }
 
+static void decode_failures(struct decoder *d, struct health *out)
+{
+    struct decoder section = decoder_of(d->rest.size > 0 ? decode_sized(d) : d->rest);
+    memset(out->failures, 0, sizeof out->failures);
+    while (section.rest.size > 0 && !section.has_failed) {
+        struct failure_summary s;
+        uint32_t cause = decode_u32(&section);
+        s.count = decode_u32(&section);
+        s.age_ms = decode_u32(&section);
+        s.last.port = decode_records(&section, 1, FAILURE_TEXT_BYTES);
+        s.last.client = decode_records(&section, 1, FAILURE_TEXT_BYTES);
+        s.last.reason = decode_records(&section, 1, FAILURE_TEXT_BYTES);
+        if (cause < FAILURE_CAUSE_COUNT) {
+            out->failures[cause] = s;
+        }
+    }
+    decoder_require(d, !section.has_failed);
+}
+
 enum status health_read(struct bytes bytes, struct health *out)
 {
     struct decoder d = decoder_of(bytes);
@@ -86,6 +126,7 @@ enum status health_read(struct bytes bytes, struct health *out)
     out->peers = decode_records(&d, PEER_BYTES, LIMIT_NODES);
     out->replicas = decode_records(&d, REPLICA_BYTES, LIMIT_GROUPS + 1);
     out->links = d.rest.size > 0 ? decode_records(&d, LINK_BYTES, LIMIT_NODES) : d.rest;
+    decode_failures(&d, out);
     decoder_require(&d, out->figures[HEALTH_NODE] >= 1 && out->figures[HEALTH_NODE] <= LIMIT_NODES);
     return d.has_failed ? STATUS_MALFORMED : STATUS_OK;
 }

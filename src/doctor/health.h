@@ -4,7 +4,9 @@
 #define DOCTOR_HEALTH_H
 
 #include "base/bytes.h"
+#include "base/endpoint.h"
 #include "base/status.h"
+#include "doctor/failures.h"
 
 /* Larger numbers are read as this, so that sums over all nodes cannot overflow. */
 #define HEALTH_FIGURE_MAX (((uint64_t)1 << 52) - 1)
@@ -72,9 +74,25 @@ enum health_figure {
     HEALTH_LOOP_PERCENT,
     HEALTH_CORES,
     HEALTH_IDLE_CORES,
-    HEALTH_SIBLINGS,      /* with this node; 0 without a supervisor */
-    HEALTH_NODES_TO_GAIN, /* see splits_nodes_to_gain */
+    HEALTH_SIBLINGS,           /* with this node; 0 without a supervisor */
+    HEALTH_NODES_TO_GAIN,      /* see splits_nodes_to_gain */
+    HEALTH_DISK_RESUME_BYTES,  /* With more than this free, a full disk takes writes again. */
+    HEALTH_DISK_MISSING_BYTES, /* what the reserve files have yet to take */
+    HEALTH_MAXCLIENTS,
+    HEALTH_SERVER_CLIENTS, /* those that count against it, with the siblings' */
+    HEALTH_FILE_CLIENTS,   /* how many clients the limit of open files allows this node */
+    HEALTH_SPARE_CLIENTS,  /* those that have come in beyond maxclients */
+    HEALTH_BUFFER_MEMORY_BYTES,
+    HEALTH_SUBSCRIBER_BYTES,
+    HEALTH_PORTS, /* a bit for each enum endpoint and enum health_port that it listens for */
     HEALTH_FIGURE_COUNT
+};
+
+/* These ports are not announced. */
+enum health_port {
+    HEALTH_PORT_ZOOKEEPER = 16,
+    HEALTH_PORT_ZOOKEEPER_TLS,
+    HEALTH_PORT_END,
 };
 
 /* The bytes are borrowed. */
@@ -87,6 +105,7 @@ struct health {
     struct bytes peers;    /* health_peer records, for the nodes from 1 on */
     struct bytes replicas; /* health_replica records */
     struct bytes links;    /* health_link records, for the nodes from 1 on */
+    struct failure_summary failures[FAILURE_CAUSE_COUNT];
 };
 
 /* This is what the reporter knows of a node, which may be itself. */

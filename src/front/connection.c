@@ -5,6 +5,7 @@
 #include "front/resp/requests.h"
 #include "front/zookeeper/client.h"
 #include "protocol/resp_writer.h"
+#include "tls/engine.h"
 
 /* These bound the size of a socket write, which env may have to copy, and the writes per turn. */
 #define OUTPUT_PIECE_BYTES (256u * KIB)
@@ -190,7 +191,8 @@ static void cut(struct connection *c, enum status status, const char *why)
 {
     session_cut(&c->session);
     if (c->zk != NULL) {
-        zk_client_drop(c->zk, why); /* Its protocol has no such error. */
+        /* Its protocol has no such error. The caller has counted the failure. */
+        zk_client_drop(c->zk, FAILURE_ROUTINE, why);
         return;
     }
     struct buf last = buf_empty(RESP_ERROR_TEXT_BYTES_MAX + RESP_FRAME_BYTES_MAX);
@@ -211,6 +213,7 @@ void connection_evict(struct connection *c)
         return;
     }
     f->server->stats->evicted_clients++;
+    session_note_failure(&c->session, FAILURE_BUFFERS, "this connection held the most");
     c->is_evicted = true;
     c->evicted_us = env_now_us(f->env);
     input_clear(&c->input);
@@ -261,6 +264,9 @@ static void on_answered(struct session *session)
     if (is_too_much && !session->is_closing && !session->is_cut && session->request_count > 0) {
         reached("server: output overflow");
         s->stats->output_overflows++;
+        session_note_failure(session,
+                             held > LIMIT_OUTPUT_BYTES ? FAILURE_OUTPUT : FAILURE_BUFFERS,
+                             "too many replies are unread");
         cut(c, STATUS_OUTCOME_UNKNOWN, "more replies wait than a connection may hold");
         count_memory(c);
     }
@@ -315,6 +321,9 @@ static void on_close(struct session *session)
 {
     struct connection *c = connection_of(&session->link);
     session_activate(session);
+    if (c->is_spare) {
+        connection_leave_spare_place(c);
+    }
     if (c->zk != NULL) {
         zk_client_closed(c->zk);
     }
@@ -335,6 +344,7 @@ static void destroy(struct session *session)
     if (c->front->idle_next == &session->link) {
         c->front->idle_next = session->link.next;
     }
+    c->front->beyond_count -= c->is_beyond ? 1 : 0;
     session_deinit(session);
     resp_parser_deinit(&c->parser);
     input_clear(&c->input);
@@ -416,23 +426,43 @@ static const struct env_conn_events socket_events = {
     .closed = on_closed,
 };
 
-void connection_accept(struct front *f,
-                       struct env_conn *conn,
-                       const char *peer,
-                       const struct front_listener *listener)
+/* A client that begins a handshake on a plain port gets no error that could be counted. */
+static void on_first_read(struct env_conn *conn, struct bytes bytes)
+{
+    struct connection *c = conn->owner;
+    if (bytes.size > 0 && bytes.data[0] == TLS_FIRST_BYTE && c->zk == NULL) {
+        session_note_failure(&c->session, FAILURE_TLS, "it speaks TLS, but this port does not");
+    }
+    conn->events = &socket_events;
+    on_read(conn, bytes);
+}
+
+static const struct env_conn_events first_events = {
+    .read = on_first_read,
+    .ended = on_ended,
+    .broken = on_broken,
+    .drained = on_drained,
+    .closed = on_closed,
+};
+
+struct connection *connection_accept(struct front *f,
+                                     struct env_conn *conn,
+                                     const char *peer,
+                                     const struct front_listener *listener)
 {
     const char *local = conn->local != NULL ? conn->local : listener->address;
     struct connection *c = mem_alloc_zero(sizeof *c + strlen(local) + 1);
     c->front = f;
     c->conn = conn;
     list_init(&c->cork_link);
-    conn->events = &socket_events;
+    conn->events = &first_events;
     conn->owner = c;
     bytes_copy(c->local, bytes_of_text(local));
     session_init(&c->session, f->server, peer, c->local);
     c->session.client.is_tls = listener->is_tls;
     if (listener->topology != NULL) {
         session_set_topology(&c->session, listener->topology);
+        c->is_special = true;
     }
     if (listener->is_zookeeper) {
         c->zk = zk_client_create(f->zookeeper, c);
@@ -442,4 +472,5 @@ void connection_accept(struct front *f,
     output_init(&c->output);
     connection_pause_or_resume(c);
     session_mark_dirty(&c->session); /* Memory that is short now may be freed within this turn. */
+    return c;
 }

@@ -5,6 +5,7 @@
 #include "front/front.h"
 #include "front/input.h"
 #include "front/output.h"
+#include "gateway/session/failures.h"
 #include "gateway/session/session.h"
 #include "protocol/resp_parser.h"
 
@@ -36,7 +37,11 @@ struct connection {
     bool is_sending;        /* env_conn_write returned false: wait for drained() */
     bool is_stuck;          /* the client reads nothing, perhaps until it has written everything */
     bool is_evicted;        /* used too much memory; gets an error and is closed */
-    char local[];           /* the address at which it came in */
+    bool is_spare;          /* It is in front.spares. */
+    bool is_beyond;         /* It does not count as a client: it is there, or was closed there. */
+    bool
+        is_special; /* It has been there, or is in Cluster mode; one test spares the others both. */
+    char local[];   /* the address at which it came in */
 };
 
 /* Takes a link of server.sessions. */
@@ -63,10 +68,10 @@ static inline uint64_t front_budget(const struct front *f)
 
 /* connection.c */
 extern const struct session_front connection_front;
-void connection_accept(struct front *f,
-                       struct env_conn *conn,
-                       const char *peer,
-                       const struct front_listener *listener);
+struct connection *connection_accept(struct front *f,
+                                     struct env_conn *conn,
+                                     const char *peer,
+                                     const struct front_listener *listener);
 /* Runs the buffered commands as far as the limits allow. */
 void connection_take_input(struct connection *c);
 /* Returns whether there is input to run or output to send right now. */
@@ -113,7 +118,23 @@ static inline void connection_hurry(struct connection *c)
     }
 }
 
+/* spare.c */
+void connection_take_spare_place(struct connection *c);
+void connection_leave_spare_place(struct connection *c);
+/* Returns false if the connection is refused instead of running this command. */
+bool connection_admit_spare(struct connection *c, const struct bytes *args, size_t arg_count);
+/* Keeps it from being counted as refused. */
+void connection_excuse_spare(struct connection *c);
+
 /* listen.c */
+static inline uint64_t front_own_clients(const struct front *f)
+{
+    return f->server->session_count - f->beyond_count;
+}
+
+/* Returns true if one more client fits. */
+bool front_has_room(const struct front *f);
+void front_count_refusal(struct front *f, const char *port, const char *peer);
 MUST_CHECK enum status front_listen(struct front *f, struct error *error);
 
 /* read_ahead.c */

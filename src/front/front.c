@@ -12,7 +12,10 @@ enum status front_start(struct front *f,
                         const struct front_options *options,
                         struct error *error)
 {
-    *f = (struct front){.env = server->env, .server = server, .options = *options};
+    ensure(f->server == NULL);
+    f->env = server->env;
+    f->server = server;
+    f->options = *options;
     list_init(&f->unflushed);
     list_init(&f->corked);
     list_init(&f->background);
@@ -91,7 +94,7 @@ void front_flush(struct front *f)
     front_check_budget(f);
     front_start_idle_check(f);
     if (f->options.siblings != NULL) {
-        f->options.siblings->tell(f->options.siblings, f->server->session_count);
+        f->options.siblings->tell(f->options.siblings, front_own_clients(f));
     }
     /* The users may have become current since server_resume. */
     if (f->server->awaits_users && acl_is_current(&f->server->acl, env_now_us(f->env))) {
@@ -117,6 +120,7 @@ static void stop_input(struct front *f)
 {
     env_timer_stop(f->env, &f->idle_timer);
     env_timer_stop(f->env, &f->stuck_timer);
+    env_timer_stop(f->env, &f->spare_timer);
     server_stop(f->server);
     uint64_t limit_ms = env_patience_ms(f->env, SERVER_STOP_LIMIT_MS, SERVER_STOP_LIMIT_TRIPS);
     env_timer_start(f->env, &f->stop_timer, limit_ms);

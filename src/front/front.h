@@ -22,6 +22,8 @@
 #define SERVER_ACTIVE_CONNECTIONS 2048u
 /* Replies wait at most so many milliseconds, or longer turns, for the rest of their round. */
 #define SERVER_CORK_TICKS 5u
+/* So many connections beyond maxclients may show that they are an operator's (spare.c). */
+#define SERVER_SPARE_PLACES 16u
 
 struct tls;
 
@@ -59,6 +61,24 @@ struct front_listener {
     bool is_zookeeper;
 };
 
+struct spare_place {
+    struct connection *connection;
+    bool has_spoken;
+    bool is_settled; /* It was served as an operator's, or is counted as refused. */
+};
+
+/* A guest has no server yet. */
+struct front_guest {
+    void (*write_refusal)(void *owner, struct buf *reply);
+    void *owner;
+};
+
+struct front_room {
+    uint64_t server_clients; /* with those of siblings, and without those in spare places */
+    uint64_t spare_clients;
+    bool has_grown; /* maxclients was raised since the last refusal. */
+};
+
 struct front {
     struct zk_port *zookeeper; /* NULL unless the node listens for ZooKeeper's clients */
     /* private */
@@ -67,6 +87,13 @@ struct front {
     struct front_options options;
     struct front_listener listeners[6 * LIMIT_LISTEN_ADDRESSES]; /* of all six kinds */
     size_t listener_count;
+    size_t guest_listener_count; /* the first ones, which were open before the start */
+    struct front_guest guest;
+    struct spare_place spares[SERVER_SPARE_PLACES]; /* the oldest first */
+    uint32_t spare_count;
+    uint32_t beyond_count;       /* connections that are in a spare place, or were closed in one */
+    uint64_t refused_maxclients; /* the setting at the last refusal */
+    struct env_timer spare_timer;
     struct list unflushed;  /* dirty connections for which earlier turns had no write left */
     struct list background; /* dirty connections whose clients wait for no reply */
     struct list *idle_next; /* The idle check goes on at this link of server.sessions; or NULL. */
@@ -84,11 +111,22 @@ struct front {
     bool is_above_max;      /* over server_memory_max(): no read command starts */
 };
 
-/* Becomes the front of the server, and listens. server_deinit frees the connections. */
+/* Opens ports of a zeroed front before front_start. Until then, they only give the refusal. */
+MUST_CHECK enum status front_open_as_guest(struct front *f,
+                                           struct env *env,
+                                           const struct front_options *options,
+                                           struct front_guest guest,
+                                           struct error *error);
+/*
+ * Becomes the front of the server, and listens. It must be zeroed, or a guest's. server_deinit
+ * frees the connections.
+ */
 MUST_CHECK enum status front_start(struct front *f,
                                    struct server *server,
                                    const struct front_options *options,
                                    struct error *error);
+
+struct front_room front_room(const struct front *f);
 
 /* Runs input that had to wait. Call at the end of each turn, before the router is flushed. */
 void front_resume(struct front *f);

@@ -56,6 +56,7 @@ static void idle_due(struct env_timer *timer)
         /* A ZooKeeper client has agreed on a timeout of its own. */
         if (timeout_us > 0 && c->zk == NULL && is_idle(c, now_us, timeout_us)) {
             reached("server: idle connection closed");
+            session_note_failure(&c->session, FAILURE_IDLE, "");
             session_close(&c->session);
         }
     }

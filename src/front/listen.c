@@ -24,16 +24,24 @@ static const struct env_conn_events refused_events = {
     .closed = ignore_event,
 };
 
-static void refuse(struct front *f, struct env_conn *conn, const struct front_listener *l)
+static void refuse(struct front *f, struct env_conn *conn, struct bytes reply)
 {
-    reached("server: connection refused");
     conn->events = &refused_events;
     conn->owner = f;
-    f->server->stats->connections_rejected++;
-    if (!f->server->is_stopping && !l->is_zookeeper) {
-        (void)env_conn_write(conn, bytes_of_text(RESP_TOO_MANY_CLIENTS));
+    if (reply.size > 0) {
+        (void)env_conn_write(conn, reply);
     }
     env_conn_close(conn);
+}
+
+void front_count_refusal(struct front *f, const char *port, const char *peer)
+{
+    reached("server: connection refused");
+    f->server->stats->connections_rejected++;
+    f->refused_maxclients = server_settings(f->server)->max_clients;
+    if (!f->server->is_stopping) {
+        server_note_failure(f->server, FAILURE_MAXCLIENTS, port, peer, bytes_of_text(""));
+    }
 }
 
 /* It tells before it counts, so two siblings cannot both give the last place away. */
@@ -41,22 +49,53 @@ static uint64_t count_with_newcomer(const struct front *f)
 {
     struct front_siblings *siblings = f->options.siblings;
     if (siblings == NULL) {
-        return f->server->session_count + 1;
+        return front_own_clients(f) + 1;
     }
-    siblings->tell(siblings, f->server->session_count + 1);
+    siblings->tell(siblings, front_own_clients(f) + 1);
     return siblings->count(siblings);
+}
+
+bool front_has_room(const struct front *f)
+{
+    return count_with_newcomer(f) <= server_settings(f->server)->max_clients;
+}
+
+struct front_room front_room(const struct front *f)
+{
+    struct front_siblings *siblings = f->options.siblings;
+    if (siblings != NULL) {
+        siblings->tell(siblings, front_own_clients(f));
+    }
+    return (struct front_room){
+        .server_clients = siblings != NULL ? siblings->count(siblings) : front_own_clients(f),
+        .spare_clients = f->spare_count,
+        .has_grown = server_settings(f->server)->max_clients > f->refused_maxclients,
+    };
+}
+
+static void refuse_as_guest(struct front *f, struct env_conn *conn)
+{
+    struct buf reply = buf_empty(BUF_UNBOUNDED);
+    f->guest.write_refusal(f->guest.owner, &reply);
+    refuse(f, conn, buf_bytes(&reply));
+    buf_deinit(&reply);
 }
 
 static void on_accepted(struct env_listener *listener, struct env_conn *conn, const char *peer)
 {
     struct front *f = listener->owner;
     const struct front_listener *l = container_of(listener, struct front_listener, port);
-    uint64_t max = server_settings(f->server)->max_clients;
-    if (count_with_newcomer(f) > max || f->server->is_stopping) {
-        refuse(f, conn, l);
+    if (f->server == NULL) {
+        refuse_as_guest(f, conn);
         return;
     }
-    f->server->stats->connections_received++;
+    bool is_mute = f->server->is_stopping || l->is_zookeeper;
+    bool has_room = !f->server->is_stopping && front_has_room(f);
+    if (!has_room && (is_mute || f->spare_count == SERVER_SPARE_PLACES)) {
+        front_count_refusal(f, l->address, peer);
+        refuse(f, conn, bytes_of_text(is_mute ? "" : RESP_TOO_MANY_CLIENTS));
+        return;
+    }
     if (server_settings(f->server)->keepalive_s != LIMIT_SILENCE_S) {
         env_conn_keep_alive(conn, (uint32_t)server_settings(f->server)->keepalive_s);
     }
@@ -64,12 +103,22 @@ static void on_accepted(struct env_listener *listener, struct env_conn *conn, co
     if (l->is_zookeeper && l->is_tls) {
         tls_conn_separate_packets(conn);
     }
-    connection_accept(f, conn, peer, l);
+    struct connection *c = connection_accept(f, conn, peer, l);
+    if (has_room) {
+        f->server->stats->connections_received++;
+    } else {
+        connection_take_spare_place(c);
+    }
 }
 
 /* `wanted` has all but its port. */
 static enum status listen_at(struct front *f, struct front_listener wanted, struct error *error)
 {
+    for (size_t i = 0; i < f->guest_listener_count; i++) {
+        if (f->listeners[i].address == wanted.address) {
+            return STATUS_OK;
+        }
+    }
     ensure(f->listener_count < COUNT_OF(f->listeners));
     struct front_listener *l = &f->listeners[f->listener_count++];
     *l = wanted;
@@ -121,5 +170,18 @@ enum status front_listen(struct front *f, struct error *error)
             env_log(f->env, ENV_LEVEL_INFO, "listening %s at=%s", kinds[i].name, *at);
         }
     }
+    return status;
+}
+
+enum status front_open_as_guest(struct front *f,
+                                struct env *env,
+                                const struct front_options *options,
+                                struct front_guest guest,
+                                struct error *error)
+{
+    ensure(f->env == NULL);
+    *f = (struct front){.env = env, .options = *options, .guest = guest};
+    enum status status = front_listen(f, error);
+    f->guest_listener_count = f->listener_count;
     return status;
 }

@@ -12,6 +12,7 @@ front_lib = static_library(
         'output.c',
         'read_ahead.c',
         'resp/requests.c',
+        'spare.c',
         'zookeeper/client.c',
         'zookeeper/handshake.c',
         'zookeeper/logged_reads.c',

@@ -4,6 +4,7 @@
 
 #include "acl/users.h"
 #include "console/assets.h"
+#include "gateway/session/failures.h"
 #include "gateway/session/inquiry.h"
 #include "http/routes.h"
 #include "node/readiness.h"
@@ -13,8 +14,32 @@
 
 static_assert(ROUTE_WORDS_MAX + 2 <= INQUIRY_ARGS_MAX, "a keyword and a value follow the words");
 
+static void note_failure(const struct http_request *r, enum failure_cause cause, struct bytes why)
+{
+    const struct site *site = container_of(r->handler, struct site, handler);
+    if (node_server(site->node) != NULL) {
+        server_note_failure(node_server(site->node), cause, site->address, r->peer, why);
+    }
+}
+
+/* Many clients log in only after a 401, and the console does without the cards that it is denied.
+ */
+static void note_error(const struct http_request *r, const struct resp_value *error)
+{
+    const struct route *route = route_find(r->path);
+    bool is_scrape = route != NULL && route->is_metrics && r->user != NULL;
+    if (resp_value_has_code(error, "WRONGPASS")) {
+        note_failure(r, FAILURE_LOGIN, error->text);
+    } else if (resp_value_has_code(error, "NOAUTH") || resp_value_has_code(error, "NOPERM")) {
+        note_failure(r, is_scrape ? FAILURE_HTTP : FAILURE_PROBE, error->text);
+    }
+}
+
 static void refuse(struct http_request *r, enum http_status status, const char *why)
 {
+    if (status == HTTP_FORBIDDEN || status == HTTP_MISDIRECTED || status == HTTP_INTERNAL_ERROR) {
+        note_failure(r, FAILURE_HTTP, bytes_of_text(why));
+    }
     r->refuse(r, status, bytes_of_text(why));
 }
 
@@ -72,6 +97,7 @@ static void on_reply(void *owner, struct bytes reply)
     if (resp_value_read(&rest, &first) != STATUS_OK) {
         refuse(r, HTTP_INTERNAL_ERROR, "the command has ended without a reply");
     } else if (first.type == RESP_TYPE_ERROR) {
+        note_error(r, &first);
         pass_error(r, &first);
     } else if (route == NULL) {
         send_asset(r);

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "config/manual.h"
 #include "config/options.h"
+#include "gateway/session/failures.h"
 #include "main/configuration.h"
 #include "main/http_port.h"
 #include "main/large_blocks.h"
@@ -18,6 +19,7 @@
 #include "main/rescue.h"
 #include "main/siblings/supervisor.h"
 #include "node/node.h"
+#include "node/readiness.h"
 #include "node/version.h"
 #include "store/engine.h"
 #include "verbs/exit.h"
@@ -75,6 +77,14 @@ static void on_signal(void *owner, int signal_number)
     } else {
         program->is_terminated = true;
         on_stop_wanted(program);
+    }
+}
+
+static void on_starved(void *owner, const char *address)
+{
+    struct server *server = node_server(owner);
+    if (server != NULL) {
+        server_note_failure(server, FAILURE_FILES, address, "", bytes_of_text("they had to wait"));
     }
 }
 
@@ -160,6 +170,8 @@ static struct node_options node_options_of(const struct configuration *c, struct
         .requirepass = options->requirepass,
         .describe_process = process_describe,
         .stop_wanted = on_stop_wanted,
+        /* A later sibling would take connections of the shared ports from those that serve. */
+        .answers_as_guest = options->node.sibling_index == 0,
     };
 }
 
@@ -203,6 +215,7 @@ static int run_node(struct configuration *c, struct sibling *sibling, bool *out_
     } else if (!options->only_checks) {
         uv_env_on_signal(program.env, on_signal, &program);
         uv_env_catch_sighup(program.env);
+        uv_env_on_starved(program.env, on_starved, program.node);
         tick(&program.tick);
         if (sibling != NULL) {
             sibling_watch(sibling, program.node);
@@ -237,8 +250,7 @@ static void never_accepted(struct env_listener *listener, struct env_conn *conn,
     unreachable("the loop that tries the ports never runs");
 }
 
-/* A node opens its ports for clients only once it has joined, and a failure then would strand it.
- */
+/* A node opens most ports only once it has joined, and a failure then would strand it. */
 static enum status try_listening(const struct options *options,
                                  const struct sibling *sibling,
                                  struct error *error)

@@ -7,6 +7,7 @@ node_lib = static_library(
         'node_disk.c',
         'node_eviction.c',
         'node_groups.c',
+        'node_guest.c',
         'node_limit.c',
         'node_loading.c',
         'node_locks.c',

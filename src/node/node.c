@@ -635,6 +635,7 @@ enum status node_start(struct node *node, struct error *error)
         node->env->turn = turn_of_guest;
         node_move(node, NODE_STATE_JOINING);
         cluster_join_start(&node->cluster);
+        node_guest_start(node);
     }
     return s;
 }

@@ -110,9 +110,10 @@ struct node_options {
      * should call node_stop. If it is NULL, SHUTDOWN is refused. */
     void (*stop_wanted)(void *owner);
     void *stop_wanted_owner;
-    bool is_expiry_off; /* Expired keys are removed only when they are accessed. */
-    bool is_split_on;   /* Groups split by themselves even if the founders were given `groups`. */
-    bool is_split_off;  /* They never do, whatever other nodes say. */
+    bool is_expiry_off;    /* Expired keys are removed only when they are accessed. */
+    bool answers_as_guest; /* It tells clients why it has not joined yet (node_guest.c). */
+    bool is_split_on;  /* Groups split by themselves even if the founders were given `groups`. */
+    bool is_split_off; /* They never do, whatever other nodes say. */
     /* Returns the processor time of the loop's thread. If it is NULL, the node is never busy. */
     uint64_t (*loop_cpu_us)(struct env *env);
     /* Tests imitate an older build by hiding this many of the newest levels from the node. */

@@ -148,6 +148,7 @@ struct node {
     struct epoch_channel *epoch_channel; /* node_topology.c */
     struct server server;
     struct front front;
+    struct env_timer guest_timer;
 
     uint64_t ready_us;      /* how long node_start took */
     uint64_t startup_bytes; /* see readings_start */
@@ -259,6 +260,9 @@ void node_last_backup_flush(struct node *node);
 void node_eviction_flush(struct node *node);
 /* Returns the bytes of all groups, if the cluster has ever had settings for maxmemory. */
 uint64_t node_data_bytes(const struct node *node);
+
+/* node_guest.c */
+void node_guest_start(struct node *node);
 
 /* node_tls.c */
 MUST_CHECK enum status node_tls_start(struct node *node, struct error *error);

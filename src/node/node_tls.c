@@ -1,4 +1,5 @@
 /* This file gives the node its TLS, and lets CONFIG SET change the settings. */
+#include "gateway/session/failures.h"
 #include "node/node_internal.h"
 #include "tls/tls.h"
 
@@ -19,6 +20,18 @@ static enum status change(void *owner,
     return s;
 }
 
+static void on_failed(void *owner, const struct tls_failure *f)
+{
+    struct node *node = owner;
+    if (node->cluster.state == NODE_STATE_RUNNING) {
+        server_note_failure(&node->server,
+                            f->has_left ? FAILURE_PROBE : FAILURE_TLS,
+                            f->port,
+                            f->client,
+                            bytes_of_text(f->reason));
+    }
+}
+
 enum status node_tls_start(struct node *node, struct error *error)
 {
     const struct node_options *o = &node->options;
@@ -27,6 +40,8 @@ enum status node_tls_start(struct node *node, struct error *error)
     }
     struct tls_options options = {
         .settings = o->tls,
+        .failed = on_failed,
+        .owner = node,
         .reader = *o->tls_reader,
         .has_port = o->listen_tls != NULL,
         .peer_address = o->peer_listen,

@@ -157,6 +157,16 @@ enum peer_founding peers_founding_of_seeds(const struct peers *p)
     return highest;
 }
 
+const char *peers_missing_founder(const struct peers *p)
+{
+    for (size_t i = 0; i < PEER_SEEDS_MAX && p->seeds[i] != NULL; i++) {
+        if (p->seeds[i]->said == PEER_FOUNDING_NONE) {
+            return p->seeds[i]->address;
+        }
+    }
+    return NULL;
+}
+
 void peers_set_id(struct peers *p, const uint8_t node_id[PEER_ID_BYTES])
 {
     ensure(p->options.self == 0);

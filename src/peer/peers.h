@@ -214,6 +214,8 @@ void peers_set_caller(struct peers *p, const char *address);
 void peers_set_founding(struct peers *p, enum peer_founding founding);
 /* Returns the highest of the seeds' last answers, or NONE if any of them is that. */
 enum peer_founding peers_founding_of_seeds(const struct peers *p);
+/* Returns the address of the first seed that has not said that it is new, or NULL. */
+const char *peers_missing_founder(const struct peers *p);
 /* Sets where a node is dialled. With an empty address it is not dialled. */
 void peers_set_address(struct peers *p, uint32_t number, const char *address);
 /* Tries the address of a connected node, unless that is under way. probed() follows. */

@@ -8,7 +8,11 @@
 #define ERROR_SYNTAX "ERR syntax error"
 #define ERROR_CLOCK_AHEAD "ERR the clock of the node this client talks to is ahead of the others'"
 #define ERROR_NEEDS_TLS "ERR this port requires TLS"
+#define ERROR_TOO_MANY_CLIENTS "ERR max number of clients reached"
 /* Details follow these. */
+#define ERROR_NOT_FORMED "CLUSTERDOWN not formed yet: "
+#define ERROR_NOT_JOINED "CLUSTERDOWN not joined yet: "
+#define ERROR_EXEC_ABORTED "EXECABORT Transaction discarded because of: "
 #define ERROR_UNKNOWN_COMMAND "ERR unknown command"
 #define ERROR_UNKNOWN_SUBCOMMAND "ERR unknown subcommand"
 #define ERROR_NEEDLESS_AUTH "ERR AUTH"

@@ -138,6 +138,7 @@ static const char *note_cut_off(const struct tls_conn *c, const char *reason)
 /* Health checks connect and leave without a byte, which is not worth a line in the log. */
 void tls_handshake_ended(struct tls_conn *c)
 {
+    c->has_left = true;
     if (c->has_heard) {
         fail(c, note_cut_off(c, "it has closed the connection in the handshake"));
     } else if (c->listener == NULL && c->state == TLS_STATE_SHAKING) {

@@ -40,8 +40,19 @@ static struct tls_complaint *find_complaint(struct tls *t,
     return spare;
 }
 
+static void tell_owner(const struct tls_conn *c, const char *reason)
+{
+    const struct tls_options *o = &c->tls->options;
+    bool is_silent = !c->has_heard && c->state == TLS_STATE_SHAKING;
+    if (o->failed != NULL && tls_conn_port(c) != TLS_PORT_PEERS && !is_silent) {
+        const char *port = c->inner != NULL && c->outer.local != NULL ? c->outer.local : "";
+        o->failed(o->owner, &(struct tls_failure){port, c->address, reason, c->has_left});
+    }
+}
+
 void tls_complain(const struct tls_conn *conn, const char *reason)
 {
+    tell_owner(conn, reason);
     struct tls *t = conn->tls;
     uint64_t now_us = env_now_us(t->env);
     struct tls_complaint *c = find_complaint(t, tls_conn_port(conn), reason, now_us);

@@ -21,12 +21,23 @@
 /* So many accepted connections of nodes may be in their handshake. More are closed at once. */
 #define TLS_PEER_HANDSHAKES_MAX 64u
 
+/* The texts are borrowed. */
+struct tls_failure {
+    const char *port; /* the address at which the client came in */
+    const char *client;
+    const char *reason;
+    bool has_left; /* The client has only gone away in the handshake, as some probes do. */
+};
+
 struct tls_options {
     const struct tls_settings *settings; /* copied */
     struct tls_reader reader;
     bool has_port;              /* The node has a TLS port for clients. */
     const char *peer_address;   /* this node's; borrowed; may be NULL */
     const char *client_address; /* of that port, likewise */
+    /* If set, this hears when TLS fails with a client, unless that has only stayed silent. */
+    void (*failed)(void *owner, const struct tls_failure *failure);
+    void *owner;
 };
 
 enum tls_port {

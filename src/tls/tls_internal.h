@@ -48,6 +48,7 @@ struct tls_conn {
     struct buf input;       /* has arrived and is not read yet; `inner` is paused meanwhile */
     struct buf output;      /* waits until `inner` has drained */
     size_t alert_bytes;     /* the part of `output` that reading has caused */
+    bool has_left;          /* The other side has closed the connection in the handshake. */
     bool has_heard;
     bool is_paused;
     bool is_blocked; /* `inner` owes drained() */

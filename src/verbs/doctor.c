@@ -11,13 +11,22 @@
 #include "doctor/diagnosis.h"
 #include "protocol/error_texts.h"
 #include "verbs/exit.h"
+#include "verbs/net/remote.h"
 #include "verbs/query.h"
 #include "verbs/usage.h"
 #include "verbs/verbs.h"
 
+/* A full node has a few spare places, which other clients hold only for a moment. */
+#define ROOM_TRIES 60u
+#define ROOM_PAUSE_US 50000u
+#define CALL_TIMEOUT_MS 3000u
+
 enum outcome {
     OUTCOME_UNREACHABLE,
-    OUTCOME_REFUSED,     /* It answers, but gives no report. */
+    OUTCOME_NOT_JOINED,
+    OUTCOME_NOT_FORMED,
+    OUTCOME_REFUSED, /* It answers, but gives no report. */
+    OUTCOME_NO_ROOM,
     OUTCOME_NO_MAJORITY, /* Nobody can log in (ACL-7). */
     OUTCOME_DENIED,      /* It has judged the user, so it has a majority. */
     OUTCOME_ANSWERED,
@@ -35,10 +44,21 @@ struct visit {
     struct checkup checkup;
 };
 
+/* This tries the endpoints of one node. Its thread writes only to it and to `result`. */
+struct round {
+    const struct visit *guide;
+    uint32_t node;
+    struct checkup_node *result;
+    struct error errors[ENDPOINT_COUNT];
+    pthread_t thread;
+    bool has_thread;
+};
+
 struct visits {
     const struct asker *asker;
     uint32_t count;
     struct visit *at[LIMIT_LISTEN_ADDRESSES + LIMIT_NODES];
+    struct round *rounds; /* at [number], or NULL */
 };
 
 /* ---- asking one node ------------------------------------------------------------------------- */
@@ -46,7 +66,12 @@ struct visits {
 static enum status ask(struct visit *v, const char *subcommand)
 {
     struct question q = {.words = {"DOUGONG", subcommand}, .timeout_ms = ASK_TIMEOUT_MS};
-    return query_try(&v->asker, v->address, &q);
+    enum status s = query_try(&v->asker, v->address, &q);
+    for (unsigned i = 1; i < ROOM_TRIES && v->asker.refusal == CLIENT_NO_ROOM; i++) {
+        (void)usleep(ROOM_PAUSE_US);
+        s = query_try(&v->asker, v->address, &q);
+    }
+    return s;
 }
 
 /* The finding explains what follows from a lost majority, so only the cause is shown. */
@@ -70,6 +95,12 @@ static enum outcome ask_for_checkup(struct visit *v)
     }
     if (s == STATUS_OK || s == STATUS_IO) {
         return s == STATUS_OK ? OUTCOME_ANSWERED : OUTCOME_UNREACHABLE;
+    }
+    if (v->asker.refusal == CLIENT_NOT_FORMED || v->asker.refusal == CLIENT_NOT_JOINED) {
+        return v->asker.refusal == CLIENT_NOT_FORMED ? OUTCOME_NOT_FORMED : OUTCOME_NOT_JOINED;
+    }
+    if (v->asker.refusal == CLIENT_NO_ROOM) {
+        return OUTCOME_NO_ROOM;
     }
     if (v->asker.refusal == CLIENT_CLUSTER_DOWN) {
         cut_consequence(error->text);
@@ -131,6 +162,7 @@ static void free_visits(struct visits *all)
         buf_deinit(&all->at[i]->asker.reply);
         mem_free(all->at[i]);
     }
+    mem_free(all->rounds);
 }
 
 static bool leads_here(const char *address)
@@ -143,20 +175,37 @@ static bool leads_here(const char *address)
  * A node that listens on all its addresses is called at its host for peers. The loopback address
  * of a distant node would lead to some program on this machine, which must not get the password.
  */
-static bool find_address(const struct visit *guide, uint32_t node, char out[ADDRESS_BYTES])
+static bool find_address(const struct visit *guide,
+                         uint32_t node,
+                         enum endpoint kind,
+                         char out[ADDRESS_BYTES])
 {
     const struct map_profile *p = &map_node(guide->map, node)->profile;
-    map_callable(p, p->client, out);
+    if (!checkup_endpoint(guide->map, node, kind, out)) {
+        return false;
+    }
     struct bytes host = address_host(bytes_of_text(out));
     return host.size > 0 && !address_host_is_any(host) &&
            (!leads_here(out) || (leads_here(guide->address) && leads_here(p->peer)));
+}
+
+/* Older builds tell only one address, whatever its kind. */
+static enum endpoint kind_to_visit(const struct visit *guide)
+{
+    for (uint32_t n = 1; guide->asker.tls != NULL && n <= guide->map->node_count; n++) {
+        if (map_node(guide->map, n)->endpoints.at[ENDPOINT_TLS - 1][0] != '\0') {
+            return ENDPOINT_TLS;
+        }
+    }
+    return ENDPOINT_PLAIN;
 }
 
 static void visit_member(struct visits *all, const struct visit *guide, uint32_t node)
 {
     char address[ADDRESS_BYTES];
     uint32_t named = all->asker->nodes->count;
-    if (!map_has_node(guide->map, node) || !find_address(guide, node, address)) {
+    if (!map_has_node(guide->map, node) ||
+        !find_address(guide, node, kind_to_visit(guide), address)) {
         return;
     }
     for (uint32_t i = 0; i < named; i++) {
@@ -215,6 +264,90 @@ static enum status visit_all(struct visits *all, struct error *error)
     return STATUS_OK;
 }
 
+/* ---- the announced addresses ----------------------------------------------------------------- */
+
+/* Only in Cluster mode must an address lead to one node. Others may be shared or balanced. */
+static bool is_right_answer(const struct round *r, enum endpoint kind, struct bytes reply)
+{
+    const struct map *map = r->guide->map;
+    size_t head = strlen(ADDRESS_ANSWER);
+    if (reply.size < head + 2 || memcmp(reply.data, ADDRESS_ANSWER, head) != 0) {
+        return true; /* An older build, or a node without a peer port, does not say who it is. */
+    }
+    struct bytes peer = bytes_of(reply.data + head, reply.size - head - 2);
+    bool may_be_any = kind != ENDPOINT_CLUSTER && kind != ENDPOINT_CLUSTER_TLS;
+    for (uint32_t n = 1; n <= map->node_count; n++) {
+        if ((may_be_any || n == r->node) &&
+            bytes_equal_text(peer, map_node(map, n)->profile.peer)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The question needs no login, so a stranger at that address gets no password. */
+static enum status call(struct round *r, enum endpoint kind, const char *address)
+{
+    struct asker access = {.tls = r->guide->asker.tls};
+    struct remote_options options = {.access = &access,
+                                     .address = address,
+                                     .error = &r->errors[kind],
+                                     .input_bytes_max = ASK_REPLY_BYTES_MAX,
+                                     .timeout_ms = CALL_TIMEOUT_MS,
+                                     .is_timeout_total = true};
+    struct remote *c = NULL;
+    struct bytes reply = {0};
+    enum status s = remote_open(&options, &c);
+    if (s == STATUS_OK) {
+        remote_queue_raw(c, bytes_of_text(ADDRESS_QUESTION "\r\n"));
+        s = remote_receive(c, &reply);
+    }
+    if (s == STATUS_OK && !is_right_answer(r, kind, reply)) {
+        s = error_set(options.error, STATUS_INVALID, "%s: another node answers there", address);
+    }
+    remote_close(c);
+    return s;
+}
+
+/* A firewall may rightly keep this machine from the ports of the kind that it does not use. */
+static void *run_round(void *ctx)
+{
+    static const enum endpoint kinds[][2] = {{ENDPOINT_PLAIN, ENDPOINT_TLS},
+                                             {ENDPOINT_CLUSTER, ENDPOINT_CLUSTER_TLS},
+                                             {ENDPOINT_SENTINEL, ENDPOINT_SENTINEL_TLS}};
+    struct round *r = ctx;
+    char address[ADDRESS_BYTES];
+    for (size_t i = 0; i < COUNT_OF(kinds); i++) {
+        enum endpoint kind = kinds[i][r->guide->asker.tls != NULL];
+        if (find_address(r->guide, r->node, kind, address)) {
+            bool is_reached = call(r, kind, address) == STATUS_OK;
+            r->result->is_endpoint_reached[kind] = is_reached;
+            r->result->endpoint_problems[kind] = is_reached ? NULL : r->errors[kind].text;
+        }
+    }
+    return NULL;
+}
+
+static void try_endpoints(struct visits *all, struct visit *best)
+{
+    best->checkup.address = best->address;
+    all->rounds = mem_alloc_zero((best->map->node_count + 1) * sizeof all->rounds[0]);
+    for (uint32_t n = 1; n <= best->map->node_count; n++) {
+        struct round *r = &all->rounds[n];
+        *r = (struct round){.guide = best, .node = n, .result = &best->checkup.nodes[n]};
+        if (map_has_node(best->map, n) && r->result->health != NULL) {
+            r->has_thread = pthread_create(&r->thread, NULL, run_round, r) == 0;
+            if (!r->has_thread) {
+                (void)run_round(r);
+            }
+        }
+    }
+    for (uint32_t n = 1; n <= best->map->node_count; n++) {
+        int failed = all->rounds[n].has_thread ? pthread_join(all->rounds[n].thread, NULL) : 0;
+        ensure(failed == 0);
+    }
+}
+
 /* ---- the verdict ----------------------------------------------------------------------------- */
 
 /* Clocks and indexes are compared only within one checkup, so the fullest and quickest is best. */
@@ -246,6 +379,9 @@ static enum status diagnose(struct visits *all, struct diagnosis *out, struct er
             continue;
         }
         best->checkup.nodes[v->node].problem = v->asker.error.text;
+        if (v->outcome == OUTCOME_NOT_JOINED || v->outcome == OUTCOME_NOT_FORMED) {
+            best->checkup.guest = v->asker.error.text;
+        }
         error_join(&said, STATUS_IO, v->asker.error.text);
     }
     switch (best->outcome) {
@@ -255,7 +391,17 @@ static enum status diagnose(struct visits *all, struct diagnosis *out, struct er
     case OUTCOME_NO_MAJORITY:
         diagnosis_init_without_login(out, said.text);
         return STATUS_OK;
+    case OUTCOME_NOT_JOINED:
+        diagnosis_init_not_joined(out, said.text);
+        return STATUS_OK;
+    case OUTCOME_NOT_FORMED:
+        diagnosis_init_not_formed(out, said.text);
+        return STATUS_OK;
+    case OUTCOME_NO_ROOM:
+        diagnosis_init_without_room(out, said.text);
+        return STATUS_OK;
     case OUTCOME_ANSWERED:
+        try_endpoints(all, best);
         diagnosis_init(out, &best->checkup);
         return STATUS_OK;
     case OUTCOME_REFUSED:

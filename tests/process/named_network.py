@@ -118,11 +118,11 @@ class Machine(Server):
         return ["ip", "netns", "exec", self.space, *server, *self.words]
 
     def call(self, *words: object) -> object:
-        """Returns None if nothing listens."""
+        """Returns None if nothing listens, or a guest hangs up."""
         try:
             with Client(7379, host=self.ip, password=self.password) as client:
                 return client.call(*words)
-        except ConnectionRefusedError:
+        except (ConnectionError, EOFError):
             return None
 
     def is_healthy(self) -> bool:

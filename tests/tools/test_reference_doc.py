@@ -7,6 +7,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tools"))
 
 from reference import errors, limits, source  # noqa: E402
+from reference.failures import TABLE, all_sources, complaints  # noqa: E402
 
 CODES = 'CODE(ERR, INVALID, "a", "b")\nMESSAGE("ERR no ... here", "a", "b")\n'
 SENDER = '#define BAD "ERR bad"\nvoid f(void) { fail(call, "ERR no %s here", name); }\n'
@@ -36,8 +37,29 @@ def limit_rows(text: str) -> str:
         return str(error)
 
 
+def forgotten_failures() -> list[tuple[str, str | None]]:
+    """The tree itself must get no complaint, and each of these changes must get one."""
+    sources = all_sources()
+    ender = "static void kick(struct session *s)\n{\n    session_close(s);\n}\n"
+    changes = [
+        (TABLE, "", "", None),
+        (errors.TABLE, "", 'CODE(NEW, OOM, "a", "b")\n', "doctor sees NEW"),
+        (errors.TABLE, "", 'MESSAGE("ERR new ...", "a", "b")\n', "doctor sees ERR new"),
+        ("src/protocol/jute.h", "ZK_OK =", "ZK_NEW =", "doctor sees NEW"),
+        ("src/front/idle.c", "", ender, "doctor sees idle:kick"),
+        (TABLE, "ERR a lock has", "ERR a latch has", "does not have ERR a latch"),
+        (TABLE, '"disk-full"', '"disk-gone"', "does not have disk-gone"),
+        (TABLE, '"disk-full"', '""', "needs a finding"),
+    ]
+    return [
+        ("\n".join(complaints(sources | {name: sources[name].replace(old, new, 1)})), wanted)
+        for name, old, new, wanted in changes
+    ]
+
+
 def main() -> int:
     results = [(error_complaints(CODES, more), wanted) for more, wanted in ERROR_CASES]
+    results += forgotten_failures()
     results += [
         (error_complaints(CODES + 'CODE(OLD, OOM, "a", "b")', ""), "never sends the code OLD"),
         (error_complaints(CODES + 'MESSAGE("ERR gone", "a", "b")', ""), "never sends 'gone'"),

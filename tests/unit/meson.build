@@ -314,6 +314,7 @@ unit_tests = {
         'output',
         'pause',
         'read_ahead',
+        'spare',
         'turns',
     ],
 }

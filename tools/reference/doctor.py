@@ -1,6 +1,6 @@
 """The page of the doctor's findings."""
 
-from reference import source
+from reference import failures, source
 from reference.markdown import code, inline, paragraph, table, title
 
 TABLE = "src/doctor/findings.def"
@@ -25,6 +25,10 @@ it serves, but is at risk or slower than it could be. When it is `broken`, some 
 
 In a remedy, NODE stands for the number of the node. Give its commands the same `--connect` and credentials as the
 doctor.
+
+A node at `maxclients` still lets the doctor in. Up to 16 further connections may stay for 10 s, to log in, look at the
+cluster, and send commands such as `CONFIG SET`, `CLIENT LIST` and `CLIENT KILL`. Each is refused at its first other
+command, or when it is silent for its first 200 ms or later for 2 s.
 """
 
 
@@ -44,4 +48,10 @@ def page() -> list[str]:
             paragraph(f"**Remedy.** {inline(mend)}"),
         ]
     header = ["Finding", "Usual severity", "When"]
-    return [title("The doctor's findings", TABLE), INTRODUCTION, table(header, overview), *details]
+    return [
+        title("The doctor's findings", TABLE),
+        INTRODUCTION,
+        table(header, overview),
+        *details,
+        *failures.section(),
+    ]

@@ -12,6 +12,8 @@ TABLE = "src/gateway/router/error_codes.def"
 STATUSES = "src/base/status.def"
 # These rooms are clients of a node, or read the command line. They send no replies.
 SILENT_ROOMS = tuple(f"src/{room}/" for room in "backup client config migrate verbs".split())
+# This table only quotes errors.
+QUOTES = "src/doctor/failures.def"
 # These words begin texts that look like error replies, but are none.
 NO_CODES = {"NULL", "TLS"}
 CODE = re.compile(r"-?([A-Z]{3,})(?: |\\r|$)")
@@ -29,7 +31,7 @@ OK
 
 Only `UNKNOWNRESULT` and a broken connection leave the outcome open. After any other error of the table below, the
 command has had no effect, unless a script gave the error. The exit codes of the program are listed under
-[Command line](tools.md#exit-codes).
+[Command line](tools.md#exit-codes). [The doctor](doctor.md#what-makes-clients-fail) finds the causes.
 
 ## Errors that clients see
 """
@@ -118,7 +120,11 @@ def complaints(rows: list[source.Row], sources: Mapping[str, str]) -> Iterator[s
 
 def senders() -> dict[str, str]:
     names = [n for n in files.tracked() if re.fullmatch(r"src/.*\.(?:c|h|def)", n)]
-    return {n: source.read(n) for n in names if n != TABLE and not n.startswith(SILENT_ROOMS)}
+    return {
+        n: source.read(n)
+        for n in names
+        if n not in (TABLE, QUOTES) and not n.startswith(SILENT_ROOMS)
+    }
 
 
 def page() -> list[str]:

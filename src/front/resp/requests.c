@@ -25,18 +25,23 @@ static bool offer(struct connection *c, const struct bytes *args, size_t arg_cou
     if (arg_count > 0 && is_http(args[0])) {
         env_log(f->env, ENV_LEVEL_DEBUG, "http refused client=%s", session->client.peer);
         f->server->stats->protocol_errors++;
+        session_note_failure(session, FAILURE_PROTOCOL, "it speaks HTTP");
         /* As in Redis, close at once, so that the browser does not even get earlier replies. */
         session_close(session);
         return false;
     }
     if (arg_count > 0 && is_address_question(args[0]) && f->options.peer_address != NULL) {
         struct buf reply = buf_empty(BUF_UNBOUNDED);
+        connection_excuse_spare(c);
         buf_printf(&reply, ADDRESS_ANSWER "%s\r\n", f->options.peer_address);
         session_answer_last(session, buf_bytes(&reply), false);
         buf_deinit(&reply);
         return false;
     }
-    if (session->client.topology != NULL) {
+    if (c->is_special) {
+        if (c->is_spare && !connection_admit_spare(c, args, arg_count)) {
+            return false;
+        }
         session->redirect.is_pipelined = c->is_in_pipeline || c->input.size > size;
     }
     return session_run(session, args, arg_count, size);

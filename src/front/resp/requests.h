@@ -5,7 +5,7 @@
 #include "front/connection.h"
 #include "protocol/error_texts.h"
 
-#define RESP_TOO_MANY_CLIENTS "-ERR max number of clients reached\r\n"
+#define RESP_TOO_MANY_CLIENTS "-" ERROR_TOO_MANY_CLIENTS "\r\n"
 #define RESP_NEEDS_TLS "-" ERROR_NEEDS_TLS "\r\n"
 
 /* Offers the next request to a ready session. Returns false if no more can run in this turn. */

@@ -10,10 +10,10 @@
 
 /* ---- ending ---------------------------------------------------------------------------------- */
 
-void zk_client_drop(struct zk_client *z, const char *why)
+void zk_client_drop(struct zk_client *z, enum failure_cause cause, const char *why)
 {
     struct session *session = &z->connection->session;
-    zk_port_log_drop(z->port, session->client.peer, bytes_of_text(why));
+    zk_note_drop(z, cause, bytes_of_text(why));
     session_close(session);
 }
 
@@ -53,10 +53,12 @@ static void on_due(struct env_timer *timer)
     struct zk_client *z = container_of(timer, struct zk_client, timer);
     if (env_now_us(z->port->server->env) < deadline_us(z)) {
         set_timer(z);
-    } else {
+    } else if (is_unknown(z)) {
         zk_client_drop(z,
-                       is_unknown(z) ? "no handshake or no login in time"
-                                     : "its session was not renewed in time");
+                       z->id != 0 ? FAILURE_LOGIN : FAILURE_PROBE,
+                       "no handshake or no login in time");
+    } else {
+        zk_client_drop(z, FAILURE_EXPIRY, "its session was not renewed in time");
     }
 }
 
@@ -74,6 +76,9 @@ static void on_event(struct watcher *w, struct bytes packet)
     if (c->output.size > LIMIT_OUTPUT_BYTES || s->memory > server_memory_max(s)) {
         s->stats->output_overflows++;
         z->failure = "too many events are unread";
+        session_note_failure(&c->session,
+                             c->output.size > LIMIT_OUTPUT_BYTES ? FAILURE_OUTPUT : FAILURE_BUFFERS,
+                             z->failure);
         session_mark_dirty(&c->session);
         return;
     }
@@ -111,7 +116,9 @@ void zk_client_end_turn(struct zk_client *z)
         return;
     }
     if (z->failure != NULL || z->watcher.is_lost) {
-        zk_client_drop(z, z->failure != NULL ? z->failure : "it may have missed an event");
+        zk_client_drop(z,
+                       z->failure != NULL ? FAILURE_ROUTINE : FAILURE_UNAVAILABLE,
+                       z->failure != NULL ? z->failure : "it may have missed an event");
     }
 }
 

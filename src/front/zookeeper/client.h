@@ -103,7 +103,7 @@ uint64_t zk_client_memory(const struct zk_client *z);
 /* Call this before output is sent. It may close the connection. */
 void zk_client_end_turn(struct zk_client *z);
 /* Closes the connection at once. Its session stays, and the client tries the next node. */
-void zk_client_drop(struct zk_client *z, const char *why);
+void zk_client_drop(struct zk_client *z, enum failure_cause cause, const char *why);
 /* Drops the connection at the end of the turn, unless it is about to be told that anyway. */
 void zk_client_lose_session(struct zk_client *z);
 
@@ -112,7 +112,7 @@ void zk_port_attach(struct zk_port *port, struct zk_client *z);
 void zk_port_detach(struct zk_port *port, const struct zk_client *z);
 /* Counts a new session whose client has yet to log in. Returns false if there are too many. */
 bool zk_port_admit_stranger(struct zk_port *port);
-void zk_port_log_drop(struct zk_port *port, const char *peer, struct bytes why);
+void zk_note_drop(struct zk_client *z, enum failure_cause cause, struct bytes why);
 
 /* handshake.c */
 /* Returns false if the packet has to wait, or the connection is closed. */

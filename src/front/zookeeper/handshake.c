@@ -24,7 +24,7 @@ static bool admit(struct zk_client *z, bool is_new)
     session_assume_user(session, z->port->user);
     z->is_stranger = is_new && session_is_stranger(session);
     if (z->is_stranger && !zk_port_admit_stranger(z->port)) {
-        zk_client_drop(z, "too many clients have not logged in");
+        zk_client_drop(z, FAILURE_LOGIN, "too many clients have not logged in");
         return false;
     }
     return true;
@@ -40,7 +40,7 @@ bool zk_handshake_begin(struct zk_client *z, struct bytes packet)
     struct bytes password = jute_bytes(&d);
     if (d.has_failed) {
         z->port->server->stats->protocol_errors++;
-        zk_client_drop(z, "its handshake is malformed");
+        zk_client_drop(z, FAILURE_PROTOCOL, "its handshake is malformed");
         return false;
     }
     if (!zk_await_cluster(z) || !admit(z, id == 0)) {
@@ -86,6 +86,7 @@ bool zk_handshake_end(struct zk_client *z, const struct zk_answer *answer)
 {
     struct zk_grant grant;
     if (answer->verdict == ZK_VERDICT_EXPIRED) {
+        session_note_failure(&z->connection->session, FAILURE_EXPIRY, "its session has expired");
         z->phase = ZK_PHASE_DETACHED;
         z->timeout_ms = 0;
         memset(z->password, 0, sizeof z->password);

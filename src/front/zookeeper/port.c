@@ -52,9 +52,12 @@ bool zk_port_admit_stranger(struct zk_port *port)
     return has_room;
 }
 
-/* The protocol cannot tell a client why it is dropped, so only the log can. */
-void zk_port_log_drop(struct zk_port *port, const char *peer, struct bytes why)
+/* The protocol cannot tell a client why it is dropped, so only the log and the doctor can. */
+void zk_note_drop(struct zk_client *z, enum failure_cause cause, struct bytes why)
 {
+    struct zk_port *port = z->port;
+    const char *peer = z->connection->session.client.peer;
+    server_note_failure(port->server, cause, z->connection->local, peer, why);
     struct env *env = port->server->env;
     bool is_quiet = env_now_us(env) < port->quiet_until_us;
     if (!is_quiet) {

@@ -63,6 +63,25 @@ static void write_reply(struct zk_client *z, int32_t xid, const struct watcher_r
     z->has_reply = true;
 }
 
+static enum failure_cause cause_of(enum zk_verdict verdict)
+{
+    switch (verdict) {
+    case ZK_VERDICT_EXPIRED:
+        return FAILURE_EXPIRY;
+    case ZK_VERDICT_MOVED:
+        return FAILURE_ROUTINE;
+    case ZK_VERDICT_AHEAD:
+    case ZK_VERDICT_BUSY:
+        return FAILURE_ZOOKEEPER;
+    case ZK_VERDICT_DONE:
+    case ZK_VERDICT_HOLE:
+    case ZK_VERDICT_TOO_LARGE:
+    case ZK_VERDICT_END:
+        break;
+    }
+    return FAILURE_UNAVAILABLE;
+}
+
 /* A lost connection is the protocol's only way to say "unknown". The earlier replies still leave.
  */
 static void cut(const struct zk_request *r, enum zk_verdict verdict)
@@ -82,9 +101,9 @@ static void cut(const struct zk_request *r, enum zk_verdict verdict)
     struct bytes reply = buf_bytes(&r->reply);
     struct resp_value error;
     bool has_text = reply_is_error(reply) && resp_value_read(&reply, &error) == STATUS_OK;
-    zk_port_log_drop(z->port,
-                     session->client.peer,
-                     has_text ? error.text : bytes_of_text(reasons[verdict]));
+    zk_note_drop(z,
+                 has_text ? failure_cause_of_error(error.text) : cause_of(verdict),
+                 has_text ? error.text : bytes_of_text(reasons[verdict]));
     session_cut(session);
     z->phase = z->phase == ZK_PHASE_LEAVING ? ZK_PHASE_ATTACHED : z->phase;
 }

@@ -20,13 +20,27 @@ static bool refuse_input(struct zk_client *z, const char *why)
 {
     struct session *session = &z->connection->session;
     z->port->server->stats->protocol_errors++;
-    zk_port_log_drop(z->port, session->client.peer, bytes_of_text(why));
+    zk_note_drop(z, FAILURE_PROTOCOL, bytes_of_text(why));
     session->client.must_close = true;
     return false;
 }
 
+static void note_error(const struct session *session, enum zk_error error)
+{
+    if (error == ZK_AUTH_FAILED) {
+        session_note_failure(session, FAILURE_LOGIN, "its way to log in is not supported");
+    } else if (error == ZK_NO_AUTH && session_is_stranger(session)) {
+        session_note_failure(session, FAILURE_LOGIN, "its password is wrong or missing");
+    } else if (error == ZK_NO_AUTH) {
+        session_note_failure(session, FAILURE_RIGHTS, "its user may not do that to znodes");
+    } else if (error == ZK_UNIMPLEMENTED) {
+        session_note_failure(session, FAILURE_PROTOCOL, "its request is of an unknown type");
+    }
+}
+
 static bool answer(struct zk_client *z, const struct packet *p, enum zk_error error)
 {
+    note_error(&z->connection->session, error);
     zk_answer(z, p->xid, error, bytes_of(NULL, 0));
     return true;
 }
@@ -43,6 +57,8 @@ bool zk_await_cluster(struct zk_client *z)
     enum admission admission = session_await_cluster(session, LEVEL_ZOOKEEPER);
     if (admission == ADMISSION_REFUSED) {
         zk_client_drop(z,
+                       session->server->level < LEVEL_ZOOKEEPER ? FAILURE_ZOOKEEPER
+                                                                : FAILURE_UNAVAILABLE,
                        session->server->level < LEVEL_ZOOKEEPER
                            ? "not all nodes have confirmed that they know the protocol"
                            : "this node does not reach a majority of group 0");

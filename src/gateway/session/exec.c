@@ -1,7 +1,9 @@
 /* This file hands a connection's EXEC and WATCH to src/gateway/txn. */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "gateway/session/failures.h"
 #include "gateway/session/internal.h"
+#include "protocol/error_texts.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
 
@@ -211,15 +213,19 @@ static void write_too_large(struct buf *reply)
 }
 
 /* INFO counts each command with the whole transaction's duration, as they are not timed apart. */
-static void count_reply(struct server *s,
+static void count_reply(const struct session *session,
                         const struct command *command,
                         struct bytes reply,
                         uint64_t took_us)
 {
+    struct server *s = session->server;
     bool has_failed = reply.data[0] == '-';
     s->stats->commands_processed++;
-    s->stats->commands_failed += has_failed ? 1 : 0;
-    error_counts_note(&s->errors, reply);
+    if (has_failed) {
+        s->stats->commands_failed++;
+        error_counts_note(&s->errors, reply);
+        session_note_error(session, reply);
+    }
     command_stats_add(&s->command_stats, command, took_us, has_failed);
 }
 
@@ -248,7 +254,7 @@ static void write_replies(struct session_exec *e)
             local_bytes += r->reply.size - before;
         }
         struct bytes reply = bytes_of(r->reply.data + before, r->reply.size - before);
-        count_reply(s, c->command, reply, took_us);
+        count_reply(r->session, c->command, reply, took_us);
     }
     ensure(replies.size == 0);
 }
@@ -264,7 +270,7 @@ static void write_failed(const struct session_exec *e)
         return;
     }
     resp_write_errorf(&e->owner->reply,
-                      "EXECABORT Transaction discarded because of: %.*s",
+                      ERROR_EXEC_ABORTED "%.*s",
                       (int)v.text.size,
                       (const char *)v.text.data);
 }

@@ -10,6 +10,7 @@ session_lib = static_library(
         'dispatch.c',
         'dormant.c',
         'exec.c',
+        'failures.c',
         'foreign.c',
         'inquiry.c',
         'level.c',
@@ -38,10 +39,10 @@ session_lib = static_library(
         'watch_list.c',
     ),
     include_directories: root_inc,
-    dependencies: [txn_dep, catalog_dep, locker_dep, wait_dep],
+    dependencies: [txn_dep, catalog_dep, locker_dep, wait_dep, doctor_dep],
 )
 session_dep = declare_dependency(
     link_with: session_lib,
     include_directories: root_inc,
-    dependencies: [txn_dep, catalog_dep, locker_dep, wait_dep],
+    dependencies: [txn_dep, catalog_dep, locker_dep, wait_dep, doctor_dep],
 )

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/units.h"
 #include "command/monitor_text.h"
+#include "gateway/session/failures.h"
 #include "gateway/session/internal.h"
 
 #define LINE_BYTES_KEPT (4u * KIB)
@@ -38,6 +39,7 @@ static void give_line(struct session *monitor, struct bytes line, bool may_close
     if (s->front->unsent(monitor) > LIMIT_MONITOR_BYTES) {
         reached("server: monitor does not read");
         s->stats->output_overflows++;
+        session_note_failure(monitor, FAILURE_OUTPUT, "too many lines of MONITOR are unread");
         if (may_close) {
             session_close(monitor);
         } else {

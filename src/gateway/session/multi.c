@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "gateway/session/internal.h"
+#include "protocol/error_texts.h"
 #include "protocol/resp_writer.h"
 
 /* ---- connection state ------------------------------------------------------------------------ */
@@ -72,10 +73,7 @@ void session_multi_rejected(struct session *session, const struct txn_command *c
         size = MIN(size, sizeof text);
         memcpy(text, reply->data + prefix, size);
         buf_clear(reply, reply->capacity);
-        resp_write_errorf(reply,
-                          "EXECABORT Transaction discarded because of: %.*s",
-                          (int)size,
-                          text);
+        resp_write_errorf(reply, ERROR_EXEC_ABORTED "%.*s", (int)size, text);
         session_multi_forget(session);
     } else if (session->client.is_multi) {
         abort_multi(session);
@@ -174,8 +172,7 @@ static enum session_multi_next exec(struct session_request *r)
     }
     if (session->multi.is_watch_failed) {
         reached("server: EXEC behind a WATCH that failed");
-        resp_write_error(&r->reply,
-                         "EXECABORT Transaction discarded because of: a WATCH before it failed");
+        resp_write_error(&r->reply, ERROR_EXEC_ABORTED "a WATCH before it failed");
         session_multi_forget(session);
         return SESSION_MULTI_ANSWERED;
     }

@@ -2,7 +2,7 @@
 #include "gateway/session/internal.h"
 
 /* An operator must also be able to look at the cluster, to find a pause. */
-static bool passes_pause(const struct command *command)
+bool session_passes_pause(const struct command *command)
 {
     return command->ignores_pause || ((command->flags & COMMAND_STALE_OK) != 0 &&
                                       command_container_role(command) == ROLE_OF_OPERATORS);
@@ -23,7 +23,7 @@ bool session_pause_holds(struct session *session, const struct command *command)
     bool writes = (command->flags & COMMAND_PAUSED_AS_WRITE) != 0 &&
                   (command->flags & COMMAND_SCRIPT) == 0 &&
                   !COMMAND_ID_IS_CUT(command->id); /* A cut is only logged like a write. */
-    return (writes || (session->server->is_pausing_all && !passes_pause(command))) &&
+    return (writes || (session->server->is_pausing_all && !session_passes_pause(command))) &&
            postpone(session);
 }
 

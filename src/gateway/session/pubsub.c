@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "command/admin/cluster_mode.h"
 #include "command/admin/settings.h"
+#include "gateway/session/failures.h"
 #include "gateway/session/internal.h"
 #include "protocol/resp_writer.h"
 
@@ -178,6 +179,9 @@ static bool on_deliver(struct subscriber *subscriber, struct buf *frame)
     /* One message may go to thousands, so the hard limit on memory is checked for each copy. */
     if (unread > most || s->memory + frame->size > server_memory_max(s)) {
         s->stats->output_overflows++;
+        session_note_failure(session,
+                             unread > most ? FAILURE_OUTPUT : FAILURE_BUFFERS,
+                             "too many messages are unread");
         session->pubsub.is_overrun = true;
         session->client.must_close = true;
         s->front->push(session, bytes_of(NULL, 0));
@@ -197,6 +201,13 @@ static bool on_deliver(struct subscriber *subscriber, struct buf *frame)
     return true;
 }
 
+static void on_gap(struct subscriber *subscriber)
+{
+    const struct session *session = session_of_subscriber(subscriber);
+    session_note_failure(session, FAILURE_UNAVAILABLE, "a subscriber may have missed a message");
+    on_drop(subscriber);
+}
+
 static void on_evicted(struct subscriber *subscriber)
 {
     struct client *client = container_of(subscriber, struct client, subscriber);
@@ -207,7 +218,7 @@ const struct pubsub_events *server_pubsub_events(void)
 {
     static const struct pubsub_events events = {
         .deliver = on_deliver,
-        .disconnect = on_drop,
+        .disconnect = on_gap,
         .evicted = on_evicted,
     };
     return &events;

@@ -4,6 +4,7 @@
 #include "base/units.h"
 #include "command/admin/admin.h"
 #include "evict/recency.h"
+#include "gateway/session/failures.h"
 #include "gateway/session/internal.h"
 
 #define FREE_REQUESTS_MAX 4096u
@@ -144,6 +145,7 @@ static void count(struct session_request *r, uint64_t now_us)
     if (has_failed) {
         s->stats->commands_failed++;
         error_counts_note(&s->errors, buf_bytes(&r->reply));
+        session_note_error(r->session, buf_bytes(&r->reply));
         if (r->command != NULL && r->command->id == COMMAND_ID_RESTORE && r->restored_id != 0) {
             recency_retract(s->facts.recency, r->restored_id);
         }

@@ -1,7 +1,9 @@
 #include "gateway/session/server.h"
 
 #include "base/assert.h"
+#include "base/mem.h"
 #include "command/monitor_text.h"
+#include "gateway/session/failures.h"
 #include "gateway/session/internal.h"
 #include "protocol/resp_writer.h"
 
@@ -18,6 +20,7 @@ void server_init(struct server *s,
         .env = env,
         .router = router,
         .stats = stats,
+        .failures = mem_alloc_zero(sizeof(struct failures)),
         .options = *options,
         .facts = *facts,
     };
@@ -105,6 +108,7 @@ void server_deinit(struct server *s)
         session_request_destroy(session_request_of(link));
     }
     buf_deinit(&s->monitor_line);
+    mem_free(s->failures);
     acl_deinit(&s->acl);
     slowlog_deinit(&s->slowlog);
     command_stats_deinit(&s->command_stats);

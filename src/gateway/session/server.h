@@ -79,6 +79,7 @@ struct server {
     struct router *router;
     struct stats *stats;
     struct error_counts errors; /* replies that were errors */
+    struct failures *failures;  /* see gateway/session/failures.h */
     struct server_options options;
     struct command_server facts;    /* the interface through which commands query the server */
     struct command_clients clients; /* the target of facts.clients */

@@ -166,6 +166,9 @@ enum admission {
 /* Returns whether the earlier commands are answered, given how many requests the next one has. */
 bool session_is_in_place(const struct session *session, uint64_t own_requests);
 
+/* Returns true for the commands with which an operator logs in and looks at the cluster. */
+bool session_passes_pause(const struct command *command);
+
 /* Returns whether a command may be offered. The session is marked dirty when that becomes true. */
 static inline bool session_is_ready(const struct session *session)
 {

@@ -1,5 +1,6 @@
 #include "node/report/doctor.h"
 
+#include "base/level.h"
 #include "base/units.h"
 #include "command/rights.h"
 #include "doctor/diagnosis.h"
@@ -60,6 +61,8 @@ static void note_machine(struct node *node, uint64_t *figures)
     figures[HEALTH_DISK_FREE_BYTES] = node->disk.watch.free;
     figures[HEALTH_DISK_TOTAL_BYTES] = node->disk.watch.total;
     figures[HEALTH_DISK_RESERVE_BYTES] = node->disk.watch.reserve;
+    figures[HEALTH_DISK_RESUME_BYTES] = node->disk.watch.resume;
+    figures[HEALTH_DISK_MISSING_BYTES] = node->disk.watch.missing;
     figures[HEALTH_IS_DISK_FULL] = node_is_out_of_space(node);
     if (node->disk_evictions.keys > 0) {
         figures[HEALTH_DISK_EVICTED_KEYS] = node->disk_evictions.keys;
@@ -105,6 +108,38 @@ static void note_clients(struct node *node, struct health *h)
     h->figures[HEALTH_CROSSING_RATE] = rates_per_second(&node->rates, RATE_CROSSING_REQUESTS);
     command_stats_each(&node->server.command_stats, note_command, h);
     h->figures[HEALTH_TRANSACTION_AGE_MS] = r.cluster.oldest_transaction_us / MS_US;
+}
+
+static uint64_t list_ports(const struct node *node)
+{
+    const struct node_options *o = &node->options;
+    uint64_t ports = o->config.is_plain_closed ? 0 : 1u << ENDPOINT_PLAIN;
+    for (unsigned kind = ENDPOINT_TLS; kind < ENDPOINT_COUNT; kind++) {
+        ports |= node->cluster.endpoints.at[kind - 1][0] != '\0' ? 1u << kind : 0;
+    }
+    ports |= o->listen_zookeeper != NULL ? 1u << HEALTH_PORT_ZOOKEEPER : 0;
+    return ports | (o->listen_zookeeper_tls != NULL ? 1u << HEALTH_PORT_ZOOKEEPER_TLS : 0);
+}
+
+static void note_failures(const struct node *node, struct health *h)
+{
+    struct front_room room = front_room(&node->front);
+    uint64_t now_ms = env_now_us(node->env) / MS_US;
+    h->figures[HEALTH_MAXCLIENTS] = node->settings.max_clients;
+    h->figures[HEALTH_SERVER_CLIENTS] = room.server_clients;
+    h->figures[HEALTH_FILE_CLIENTS] = env_clients_max(node->env);
+    h->figures[HEALTH_SPARE_CLIENTS] = room.spare_clients;
+    h->figures[HEALTH_BUFFER_MEMORY_BYTES] = node->server.options.buffer_memory;
+    h->figures[HEALTH_SUBSCRIBER_BYTES] = node->settings.subscriber_bytes;
+    h->figures[HEALTH_PORTS] = list_ports(node);
+    if (node->cluster.level < LEVEL_REFUSALS) {
+        return;
+    }
+    for (enum failure_cause cause = 0; cause < FAILURE_CAUSE_COUNT; cause++) {
+        if (cause != FAILURE_MAXCLIENTS || !room.has_grown) {
+            h->failures[cause] = failures_summarize(node->server.failures, cause, now_ms);
+        }
+    }
 }
 
 /* Rights cannot be checked on the start of a key, so a truncated one gets no name. */
@@ -214,6 +249,7 @@ void node_report_health(void *owner, struct buf *out)
     h.figures[HEALTH_IS_NON_VOTING] = c->options.is_non_voting;
     note_machine(node, h.figures);
     note_clients(node, &h);
+    note_failures(node, &h);
     note_zookeeper(node, h.figures);
     note_blocking(node, h.figures);
     note_hot_key(node, &h);
@@ -244,6 +280,18 @@ static bool may_see_hot_key(const struct client *client, struct bytes key)
     return may_run(client, list, 1) && may_run(client, get, 2);
 }
 
+/* The addresses of other clients, and what they were told, are not for every user. */
+static void hide_clients(const struct client *client, struct health *h)
+{
+    struct bytes list[] = {bytes_of_text("client"), bytes_of_text("list")};
+    if (may_run(client, list, COUNT_OF(list))) {
+        return;
+    }
+    for (enum failure_cause cause = 0; cause < FAILURE_CAUSE_COUNT; cause++) {
+        h->failures[cause].last = (struct failure){.port = h->failures[cause].last.port};
+    }
+}
+
 /* The catalog has appended the reports. This node's own was taken before the others were asked. */
 static void take_checkup(const struct node *node,
                          const struct command_call *call,
@@ -256,6 +304,9 @@ static void take_checkup(const struct node *node,
         struct health *h = checkup_add(out, answer.text);
         if (h != NULL && !may_see_hot_key(call->client, h->hot_key)) {
             h->hot_key = (struct bytes){0};
+        }
+        if (h != NULL) {
+            hide_clients(call->client, h);
         }
     }
     const struct health *own = out->nodes[out->asker].health;

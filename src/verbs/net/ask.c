@@ -35,6 +35,7 @@ const char *ask_access_advice(enum client_error kind)
         [CLIENT_WRONG_PASSWORD] = ("check --user, and --pass, --pass-file or " PASSWORD_VARIABLE),
         [CLIENT_NO_PERMISSION] = "give a --user who may run this command on these keys",
         [CLIENT_NEEDLESS_AUTH] = ("leave out --pass and " PASSWORD_VARIABLE),
+        [CLIENT_NO_ROOM] = "close connections, or raise maxclients",
         [CLIENT_NEEDS_TLS] = "give --tls and --cacert FILE",
     };
     return advice[kind];

@@ -37,7 +37,8 @@ def ask(node: Server, *words: object) -> object:
 
 def status(node: Server) -> dict:
     try:
-        return as_dict(ask(node, "DOUGONG", "STATUS"))
+        reply = ask(node, "DOUGONG", "STATUS")
+        return as_dict(reply) if isinstance(reply, list) else {}
     except (OSError, EOFError):
         return {}
 

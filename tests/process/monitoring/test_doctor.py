@@ -12,7 +12,7 @@ from typing import Any, Iterator, Sequence
 
 import helpers  # noqa: F401
 import released
-from certificates import TlsNode, must, node_files, tool
+from certificates import TlsNode, log_of, must, node_files, tool
 from clocks import Clocks
 from cluster import Cluster, keys_of_all_groups, shared_cluster
 from distant import Distant
@@ -224,7 +224,8 @@ def test_a_disk_that_fills() -> None:
     with Disk(256) as disk:
         node = Server(data=disk.data, node_options=["--disk-reserve", "32mb"]).start()
         disk.fill()
-        await_finding(node, "disk-full", "broken", [1])
+        what = await_finding(node, "disk-full", "broken", [1])["what"]
+        check_says(what, "takes writes again with 57 MiB free")
         # This leaves 60 MiB beside the reserve file, or 44 if the filler took its space too.
         disk.give_back(60)
         await_finding(node, "disk-filling", "warning", [1])
@@ -241,7 +242,7 @@ def test_a_skewed_clock_and_a_port_without_room() -> None:
     with second.client() as client:
         client.call("CLIENT", "SCOPE", "NODE")
         check_eq(client.call("CONFIG", "SET", "maxclients", 1), "OK", "CONFIG SET")
-        await_finding(first, "port-unreachable", "note", [2])
+        await_finding(first, "maxclients-reached", "broken", [2])
 
 
 @long("src/doctor/", "src/node/report/doctor.c")
@@ -376,6 +377,16 @@ def test_a_rolling_upgrade() -> None:
             await_finding(last, "mixed-builds", "warning", list(range(node.number + 1, 4)))
             check_eq(by_command(node).keys() - OF_STARVATION, {"mixed-builds"}, "the command")
     await_none(last)
+
+
+@long("src/cluster/members/reachability.c")
+def test_no_peer_is_called_unreachable_before_there_is_a_map() -> None:
+    cluster = Cluster(groups=1)
+    old, second, _ = cluster.nodes
+    old.binary = released.binary_of(0)
+    cluster.start()
+    wait_until(lambda: scrape(second)["uptime_seconds"] >= 10, WAIT_SECONDS, "three probes are due")
+    check("unreachable peer=" not in log_of(second), "node 3 may not call node 2 yet")
 
 
 if __name__ == "__main__":

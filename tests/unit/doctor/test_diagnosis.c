@@ -2,6 +2,7 @@
  */
 #include <stdio.h>
 
+#include "base/codec.h"
 #include "base/level.h"
 #include "base/units.h"
 #include "doctor/diagnosis.h"
@@ -33,6 +34,12 @@ struct story {
     const char *host;
     const char *zones; /* a letter for each node, and for one more that is joining */
     bool is_founding;
+    enum failure_cause cause;
+    struct failure_summary failures;
+    const uint64_t *figures; /* Those that are not 0 hold for all nodes. */
+    const char *what;        /* like `mend` */
+    const char *endpoint_problem;
+    const char *cluster_endpoint;
 };
 
 static bool is_about(const struct story *s, uint32_t node)
@@ -66,7 +73,11 @@ static void write_report(const struct story *s, uint32_t node, struct buf *out)
         h.figures[HEALTH_IDLE_CORES] = 12;
         h.figures[HEALTH_NODES_TO_GAIN] = 6;
     }
+    for (size_t i = 0; s->figures != NULL && i < HEALTH_FIGURE_COUNT; i++) {
+        h.figures[i] = s->figures[i] != 0 ? s->figures[i] : h.figures[i];
+    }
     if (is_about(s, node)) {
+        h.failures[s->cause] = s->failures;
         h.figures[s->figure] = s->value;
         replica.applied -= s->behind;
         replica.leaderless_ms = s->leaderless_ms;
@@ -100,7 +111,10 @@ static const char *found(struct story s)
     for (uint32_t n = 1; n <= NODES; n++) {
         buf_init(&reports[n], MIB);
         write_report(&s, n, &reports[n]);
+        checkup.nodes[n].is_endpoint_reached[ENDPOINT_CLUSTER] = !is_about(&s, n);
         if (is_about(&s, n)) {
+            checkup.nodes[n].endpoint_problems[ENDPOINT_CLUSTER] = s.endpoint_problem;
+            map_set_word(map_node(map, n)->endpoints.at[ENDPOINT_CLUSTER - 1], s.cluster_endpoint);
             checkup.nodes[n].problem = s.problem;
             map_set_word(map_node(map, n)->profile.host, s.host);
             map_node(map, n)->health = s.health;
@@ -123,6 +137,10 @@ static const char *found(struct story s)
     size_t size = (size_t)snprintf(text, sizeof text, "%d", (int)d.verdict);
     for (uint32_t i = 0; i < d.count; i++) {
         size += (size_t)snprintf(text + size, sizeof text - size, " %s", d.findings[i].id);
+    }
+    if (s.what != NULL) {
+        buf_append(&d.findings[0].what, "", 1);
+        CHECK(strstr((const char *)d.findings[0].what.data, s.what) != NULL);
     }
     if (s.mend != NULL) {
         buf_append(&d.findings[0].mend, "", 1);
@@ -318,6 +336,12 @@ TEST(a_report_may_grow_but_not_be_cut_or_name_any_node)
     for (size_t size = 0; size < report.size; size++) {
         CHECK_EQ(health_read(bytes_of(report.data, size), &h) == STATUS_OK, size == older_size);
     }
+    struct buf record = buf_empty(KIB);
+    for (unsigned field = 0; field < 6; field++) {
+        buf_append_u32(&record, field < 2 ? FAILURE_CAUSE_COUNT : 0); /* a later build's cause */
+    }
+    buf_append_sized(&report, buf_bytes(&record));
+    buf_deinit(&record);
     buf_append_text(&report, "a section of a later build");
     CHECK(health_read(buf_bytes(&report), &h) == STATUS_OK);
     CHECK_EQ(h.figures[HEALTH_READS], HEALTH_FIGURE_MAX);
@@ -347,4 +371,101 @@ TEST(a_link_is_full_unless_it_is_loopback_or_its_window_still_grows)
     FINDS("1 link-full", .link = {.full_ms = 3000, .kbit_per_s = 100000}, .host = "other");
     FINDS("0", .link = {.round_trip_us = 400 * MS_US, .full_ms = 6399});
     FINDS("1 link-full", .link = {.round_trip_us = 400 * MS_US, .full_ms = 6400});
+}
+
+#define FIGURES(...) .figures = ((const uint64_t[HEALTH_FIGURE_COUNT]){__VA_ARGS__})
+
+static void check_cause(enum failure_cause cause,
+                        const char *id,
+                        uint32_t note_from,
+                        uint32_t warning_from,
+                        uint32_t lasts_ms)
+{
+    char note[64];
+    char worst[64];
+    uint32_t many = warning_from > 0 ? warning_from : UINT32_MAX;
+    (void)snprintf(note, sizeof note, "0 %s", id);
+    (void)snprintf(worst, sizeof worst, "%d %s", warning_from > 0, id);
+    FINDS("0", .cause = cause, .failures.count = note_from - 1);
+    FINDS(many > note_from ? note : "0", .cause = cause, .failures.count = many - 1);
+    FINDS(worst, .cause = cause, .failures = {.count = many, .age_ms = lasts_ms / 2 - 1});
+    FINDS(note, .cause = cause, .failures = {.count = many, .age_ms = lasts_ms / 2});
+    FINDS("0", .cause = cause, .failures = {.count = many, .age_ms = lasts_ms});
+}
+
+TEST(each_cause_of_failures_has_a_finding_that_ends)
+{
+#define CAUSE(name, finding, note_from, warning_from, lasts_s, what)                               \
+    check_cause(FAILURE_##name, finding, note_from, warning_from, SECOND_MS *(lasts_s));
+#include "doctor/failures.def"
+    FINDS("1 logins-fail", .more_nodes = 2, .cause = FAILURE_LOGIN, .failures.count = 4);
+    FINDS("2 loading",
+          .cause = FAILURE_UNAVAILABLE,
+          .failures.count = 9,
+          FIGURES([HEALTH_IS_LOADING] = 1));
+}
+
+TEST(each_error_has_its_cause)
+{
+#define REPLY(start, cause, findings)                                                              \
+    CHECK(failure_cause_of_error(bytes_of_text(start " x")) == FAILURE_##cause);
+#include "doctor/failures.def"
+#include "protocol/error_texts.h"
+    CHECK(failure_cause_of_error(bytes_of_text(ERROR_EXEC_ABORTED "NOPERM x")) == FAILURE_RIGHTS);
+    CHECK(failure_cause_of_error(bytes_of_text("")) == FAILURE_MISTAKE);
+}
+
+TEST(rare_failures_never_add_up)
+{
+    static struct failures all;
+    struct failure failure = {.reason = bytes_of_text("a\x1b")};
+    for (uint64_t ms = 0; ms < 1000000; ms += 25000) {
+        failures_add(&all, FAILURE_LOGIN, &failure, ms);
+        CHECK_EQ(failures_summarize(&all, FAILURE_LOGIN, ms).count, MIN(ms / 25000 + 1, 3u));
+        CHECK_EQ(failures_summarize(&all, FAILURE_LOGIN, ms + 59999).count, 1u);
+        CHECK_EQ(failures_summarize(&all, FAILURE_LOGIN, ms + 60000).count, 0u);
+    }
+    CHECK_TEXT(all.of[FAILURE_LOGIN].reason, "a?");
+}
+
+#define CLIENTS(count, files)                                                                      \
+    .figure = HEALTH_SERVER_CLIENTS, .value = (count),                                             \
+    FIGURES([HEALTH_MAXCLIENTS] = 1000, [HEALTH_FILE_CLIENTS] = (files))
+
+TEST(the_advice_for_maxclients_fits_the_files)
+{
+    FINDS("0", CLIENTS(900, 5000));
+    FINDS("1 maxclients-reached", CLIENTS(901, 5000), .mend = "SET maxclients 2000`");
+    FINDS("1 maxclients-reached", CLIENTS(1000, 1500), .mend = "SET maxclients 1500`");
+    FINDS("2 maxclients-reached", CLIENTS(1000, 1000), .failures.count = 1, .mend = "-n 4000`");
+}
+
+TEST(a_full_disk_names_what_the_whole_server_needs)
+{
+    FINDS("2 disk-full",
+          FIGURES([HEALTH_IS_DISK_FULL] = 1,
+                  [HEALTH_SIBLINGS] = 2,
+                  [HEALTH_DISK_RESUME_BYTES] = 70 * MIB),
+          .what = "again with 141 MiB free");
+    FINDS("2 disk-full",
+          FIGURES([HEALTH_IS_DISK_FULL] = 1, [HEALTH_DISK_RESUME_BYTES] = 9),
+          .what = "quota");
+}
+
+TEST(ports_that_are_missing_or_lead_astray)
+{
+    uint64_t zookeeper = 1 | 1u << HEALTH_PORT_ZOOKEEPER;
+    FINDS("0", .figure = HEALTH_PORTS, .value = zookeeper); /* The others are older builds. */
+    FINDS("1 port-missing",
+          FIGURES([HEALTH_PORTS] = 1),
+          .figure = HEALTH_PORTS,
+          .value = zookeeper);
+    FINDS("0 port-missing",
+          FIGURES([HEALTH_PORTS] = zookeeper),
+          .figure = HEALTH_PORTS,
+          .value = 1);
+    FINDS("1 address-unusable", .endpoint_problem = "refused");
+    FINDS("0 port-unreachable", .endpoint_problem = "refused", .more_nodes = 2);
+    FINDS("0", .cluster_endpoint = "gate:1");
+    FINDS("1 address-unusable", .cluster_endpoint = "gate:1", .more_nodes = 1);
 }

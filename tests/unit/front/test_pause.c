@@ -320,22 +320,3 @@ TEST(slow_readers_are_not_idle)
     caller_leave(&a);
     scene_stop(&s);
 }
-
-TEST(one_client_too_many)
-{
-    struct scene s;
-    scene_start(&s);
-    s.settings.max_clients = 1;
-    struct caller a, b, c;
-    caller_start(&a, &s);
-    caller_start(&b, &s);
-    CHECK_TEXT(heard(&b), "-ERR max number of clients reached\r\n");
-    CHECK(b.has_ended);
-    CHECK_SAYS(&a, "PING\r\n", "+PONG\r\n");
-    caller_leave(&a);
-    caller_start(&c, &s);
-    CHECK_SAYS(&c, "PING\r\n", "+PONG\r\n");
-    caller_leave(&b);
-    caller_leave(&c);
-    scene_stop(&s);
-}

@@ -3,6 +3,7 @@
  * invalidations, and the lines of MONITOR (docs/internals/protocol.md).
  */
 #include "base/mem.h"
+#include "gateway/session/failures.h"
 #include "gateway/session/remote/internal.h"
 
 /* One turn may gather this much for a node. */
@@ -134,6 +135,7 @@ static void close_monitors(struct remote *m)
         struct session *monitor = container_of(link, struct session, monitor_link);
         if (monitor->monitors_cluster) {
             m->server->stats->output_overflows++;
+            session_note_failure(monitor, FAILURE_OUTPUT, "a link is too slow for MONITOR");
             session_close(monitor);
         }
     }

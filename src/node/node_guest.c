@@ -1,0 +1,55 @@
+/*
+ * A guest that has to wait opens its plain and its TLS port, and tells whoever calls what it waits
+ * for. With closed ports, clients and the doctor could not tell it from a node that is down.
+ */
+#include "node/node_internal.h"
+#include "protocol/error_texts.h"
+#include "protocol/resp_writer.h"
+
+/* Most guests have joined by then, so whoever waits for their port finds a node that serves. */
+#define CLOSED_MS 1000u
+
+static void write_refusal(void *owner, struct buf *reply)
+{
+    const struct cluster *c = owner;
+    const struct joining *j = &c->joining;
+    if (j->founder_number == 0) {
+        const char *why = j->was_answered ? "no majority has admitted it" : "no member answers";
+        resp_write_errorf(reply, ERROR_NOT_JOINED "%s", j->notice[0] != '\0' ? j->notice : why);
+    } else if (peers_missing_founder(c->peers) != NULL) {
+        resp_write_errorf(reply,
+                          ERROR_NOT_FORMED "the founder %s is missing",
+                          peers_missing_founder(c->peers));
+    } else {
+        resp_write_errorf(reply,
+                          ERROR_NOT_FORMED "all founders are new, and %s",
+                          c->options.awaits_init ? "wait for `dougong init`" : "begin in seconds");
+    }
+}
+
+static void open_ports(struct env_timer *timer)
+{
+    struct node *node = container_of(timer, struct node, guest_timer);
+    struct error error;
+    struct front_options ports = {
+        .listen = node->options.listen,
+        .listen_also = node->options.listen_also,
+        .listen_tls = node->options.listen_tls,
+        .peer_address = node->cluster.profile.peer,
+        .is_plain_closed = node->options.config.is_plain_closed,
+        .tls = node->tls,
+    };
+    struct front_guest guest = {write_refusal, &node->cluster};
+    if (node->cluster.state == NODE_STATE_JOINING &&
+        front_open_as_guest(&node->front, node->env, &ports, guest, &error) != STATUS_OK) {
+        env_halt(node->env, "%s", error.text);
+    }
+}
+
+void node_guest_start(struct node *node)
+{
+    if (node->options.answers_as_guest) {
+        node->guest_timer.cb = open_ports;
+        env_timer_start(node->env, &node->guest_timer, CLOSED_MS);
+    }
+}

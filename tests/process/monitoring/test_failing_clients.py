@@ -1,0 +1,215 @@
+#!/usr/bin/env python3
+"""The doctor sees what makes clients fail on each port, and its advice is followed literally."""
+
+import contextlib
+import re
+import shlex
+import signal
+import socket
+import struct
+from typing import Any
+
+import helpers  # noqa: F401
+import zk
+from certificates import TlsClient, TlsNode
+from lib import Client, Server, check, check_eq, free_port, run, wait_until
+from members import Facts, Members, check_says
+from monitoring.test_doctor import OF_STARVATION, WAIT_SECONDS, await_finding, by_verb
+
+WATCHDOG_SECONDS = 400
+HOST = "127.0.0.1"
+LOGIN = ["--pass", "secret"]
+REFUSAL = "ERR max number of clients reached"
+
+
+def quoted(pattern: str, text: str) -> str:
+    found = re.findall(pattern, text)
+    check(found, f"{pattern} is not in {text}")
+    return str(found[0])
+
+
+def ask(port: int, *words: object, password: str | None = None) -> Any:
+    with contextlib.suppress(OSError, EOFError), Client(port) as client:
+        if password is not None:
+            client.call("AUTH", password)
+        return client.call(*words)
+    return None
+
+
+def obey(node: Server, finding: Facts) -> None:
+    words = shlex.split(quoted("`(CONFIG SET .*?)`", finding["mend"]))
+    wait_until(
+        lambda: ask(node.port, *words, password=node.password) == "OK", WAIT_SECONDS, f"{words}"
+    )
+
+
+def findings(node: Server, *words: str) -> set[str]:
+    return by_verb(node, *words).keys() - OF_STARVATION - {"no-spare"}
+
+
+def send(port: int, data: bytes) -> None:
+    with socket.create_connection((HOST, port), WAIT_SECONDS) as s, contextlib.suppress(OSError):
+        s.sendall(data)
+        while s.recv(4096):
+            pass
+
+
+def fill_up(node: Server) -> list[Client]:
+    clients = [Client(node.port)]
+    while clients[-1].call("PING") != REFUSAL:
+        clients.append(Client(node.port))
+    return clients
+
+
+def test_siblings_at_maxclients() -> None:
+    node = Server(node_options=["--nodes", "2", "--maxclients", "20", "--requirepass", "secret"])
+    node.password = "secret"
+    node.start()
+    clients: list[Client] = []
+
+    def is_seen() -> bool:
+        clients.extend(fill_up(node))  # The place of a connection that was closing may be free now.
+        found = by_verb(node, *LOGIN).get("maxclients-reached", {})
+        return [found.get("severity"), found.get("nodes")] == ["broken", [1, 2]]
+
+    wait_until(is_seen, WAIT_SECONDS, "both siblings are full")
+    finding = by_verb(node, *LOGIN)["maxclients-reached"]
+    check_says(finding["what"], "maxclients allows 20")
+    obey(node, finding)
+    wait_until(lambda: "maxclients-reached" not in findings(node, *LOGIN), WAIT_SECONDS, "room")
+    check_eq(node.stop(), 0, "exit status")
+
+
+def test_too_few_files_for_the_default_of_maxclients() -> None:
+    class Limited(Server):
+        files = "256"
+
+        def argv(self) -> list[str]:
+            return ["prlimit", f"--nofile={self.files}", *super().argv()]
+
+    node = Limited(node_options=["--groups", "1"]).start()
+    clients = fill_up(node)
+    node.process.send_signal(signal.SIGSTOP)  # It then finds them all at once.
+    clients += [Client(node.port) for _ in range(40)]
+    node.process.send_signal(signal.SIGCONT)
+    await_finding(node, "file-limit", "warning", [1])
+    mend = by_verb(node)["maxclients-reached"]["mend"]
+    node.stop()
+    node.files = quoted(r"`ulimit -n (\d+)`", mend)
+    node.node_options += quoted("`(--maxclients .*?)`", mend).split()
+    node.start()
+    clients = [Client(node.port) for _ in clients]
+    check_eq({client.call("PING") for client in clients}, {"PONG"}, "as many clients")
+    check_eq(findings(node), set(), "findings")
+
+
+def test_failures_on_each_port() -> None:
+    ports = {name: free_port() for name in ("listen-cluster-clients", "listen-zookeeper", "http")}
+    cluster, zookeeper, http = ports.values()
+    options = [word for name, port in ports.items() for word in (f"--{name}", f"{HOST}:{port}")]
+    node = TlsNode(
+        more=[
+            *options,
+            "--groups",
+            "1",
+            "--requirepass",
+            "secret",
+        ]
+    )
+    node.password = "secret"
+    admin = node.start().client()
+    check_eq(admin.call("ACL", "SETUSER", "app", "on", ">pw", "+dougong", "+hello"), "OK", "ACL")
+    wait_until(lambda: zk.serves(zookeeper), WAIT_SECONDS, "ZooKeeper's port")
+
+    def sees(name: str, port: int, *parts: str) -> Facts:
+        finding = await_finding(node, name, "warning", [1], *LOGIN)
+        check_says(finding["what"], f"at {HOST}:{port} from {HOST}:", *parts)
+        return finding
+
+    for port in [node.port, node.tls_port, cluster, zookeeper, http] * 12:
+        socket.create_connection((HOST, port)).close()
+        check_says(admin.call("INCRBY", "k", "x"), "ERR")
+    check_says(ask(node.port, "AUTH", "stray"), "WRONGPASS")
+    check_eq(findings(node, *LOGIN), set(), "after probes, mistakes and a stray password")
+    Client(node.port).pipeline([("PING",)] * 20)
+    check_eq(findings(node, *LOGIN), {"probes-refused"}, "after health checks without a login")
+
+    Client(cluster).pipeline([("GET", "k")] * 10)
+    sees("logins-fail", cluster, "NOAUTH")
+    with zk.Client(zookeeper) as client:
+        client.call(zk.get("/"))
+    sees("logins-fail", zookeeper, "password")
+    Client(node.port).pipeline([("AUTH", "app", "pw"), *[("GET", "k")] * 10])
+    sees("permission-denied", node.port, "NOPERM")
+    hidden = by_verb(node, "--user", "app", "--pass", "pw")["permission-denied"]["what"]
+    check(" from " not in hidden, f"a user without CLIENT LIST sees {hidden}")
+
+    for _ in range(5):
+        with contextlib.suppress(OSError, EOFError):
+            TlsClient(node.tls_port, None).call("PING")
+    sees("tls-refused", node.tls_port, "certificate")
+    send(node.port, b"\x16\x03\x01\r\nQUIT\r\n")
+    sees("tls-refused", node.port, "this port does not")
+    for _ in range(10):
+        send(zookeeper, struct.pack(">i", 1 << 30))
+    sees("wrong-protocol", zookeeper, "too long")
+    for _ in range(4):
+        with TlsClient(http, None) as web:
+            web.send(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n")
+            check(b" 403 " in web.socket.recv(4096), "no certificate is refused")
+    sees("http-refused", http, "certificate")
+
+    check_eq(
+        admin.call("CONFIG", "SET", "client-output-buffer-limit", "pubsub 1mb 0 0"), "OK", "SET"
+    )
+    for receivers in (0, 1):
+        with node.client() as subscriber:
+            subscriber.call("SUBSCRIBE", "news")
+            admin.call("PUBLISH", "news", b"x" * 2_000_000)
+            if receivers == 0:
+                obey(node, sees("output-unread", node.port, "1024 KiB"))
+            else:
+                check_eq(len(subscriber.read()[2]), 2_000_000, "the message")
+
+
+def test_founders_and_guests_that_wait() -> None:
+    cluster = Members(3, more=["--auto-join"])
+    first, second, third = cluster.nodes
+    guest = Server(node_options=["--join", f"{HOST}:{first.port}"])
+    for node in first, second, guest:
+        node.spawn()
+    missing = f"{HOST}:{third.port + 10000} is missing"
+    wait_until(
+        lambda: missing in await_finding(first, "not-formed", "broken", [])["what"],
+        WAIT_SECONDS,
+        missing,
+    )
+    await_finding(guest, "not-joined", "broken", [])
+    check_says(ask(guest.port, "PING"), "CLUSTERDOWN not joined yet")
+    third.spawn()
+    wait_until(lambda: ask(guest.port, "SET", "k", "v") == "OK", WAIT_SECONDS, "the guest serves")
+
+
+def test_an_announced_port_that_leads_nowhere() -> None:
+    options = ["--groups", "1", "--listen-cluster-clients", f"{HOST}:{free_port()}"]
+    node = Server(node_options=[*options, "--announce-cluster-port", str(free_port())]).start()
+    check_says(await_finding(node, "address-unusable", "warning", [1])["what"], "refused")
+    node.stop()
+    node.node_options = options
+    node.start()
+    wait_until(lambda: not findings(node), WAIT_SECONDS, "no finding")
+
+
+def test_the_figure_for_maxmemory() -> None:
+    node = Server(node_options=["--groups", "1"]).start()
+    check_eq(ask(node.port, "SET", "large", b"x" * 3_000_000), "OK", "SET")
+    check_eq(ask(node.port, "CONFIG", "SET", "maxmemory", "1mb"), "OK", "CONFIG SET")
+    obey(node, await_finding(node, "maxmemory-reached", "broken", []))
+    wait_until(lambda: ask(node.port, "SET", "k", "v") == "OK", WAIT_SECONDS, "writes resume")
+
+
+if __name__ == "__main__":
+    run(
+        [test for name, test in list(globals().items()) if name.startswith("test_")],
+        WATCHDOG_SECONDS,
+    )
