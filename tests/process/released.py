@@ -181,12 +181,11 @@ def scan(client: Client) -> Iterator[bytes]:
             return
 
 
-def counts(client: Client, database: int) -> tuple[int, int, int]:
-    """Keys as the cluster counts them; as this node does; those with an expiry."""
+def counts(client: Client, database: int) -> tuple[int, ...]:
+    """Keys as the cluster counts them; as this node does; its `expires` and `subexpiry`."""
     text = client.call("INFO", "keyspace").decode()
-    own = re.search(rf"db{database}:keys=(\d+),expires=(\d+)", text)
-    keys, expiring = own.groups() if own else (0, 0)
-    return client.call("DBSIZE"), int(keys), int(expiring)
+    own = re.search(rf"db{database}:keys=(\d+),expires=(\d+)(?:.*subexpiry=(\d+))?", text)
+    return client.call("DBSIZE"), *map(int, own.groups("0") if own else ("0", "0", "0"))
 
 
 def read_command(kind: str, key: bytes) -> tuple[Any, ...]:
@@ -213,9 +212,11 @@ def add_field_ends(client: Client, key: bytes, pairs: list[list[Any]]) -> None:
         pair += [end] if end > 0 else []
 
 
-def has_expiry(row: Row) -> bool:
-    _, _, kind, value, end = row
-    return end is not None or (kind == "hash" and any(len(pair) > 2 for pair in value))
+def expiry_counts(rows: list[Row]) -> list[tuple[int, int]]:
+    """What INFO says with tallies, and what it says at the levels that have none."""
+    own = {row[1] for row in rows if row[4] is not None}
+    hashes = {row[1] for row in rows if row[2] == "hash" and any(len(p) > 2 for p in row[3])}
+    return [(len(own), len(hashes)), (len(own | hashes), 0)]
 
 
 def as_json(kind: str, reply: Any) -> Any:
@@ -245,12 +246,13 @@ def read_rows(client: Client, is_all_here: bool = True) -> list[Row]:
             rows.append([database, name, kind, as_json(kind, value), None if end == -1 else end])
             if kind == "hash":
                 add_field_ends(client, key, rows[-1][3])
-        expiring = sum(row[0] == database and has_expiry(row) for row in rows)
-        wanted = (len(keys), len(keys), expiring) if is_all_here else (len(keys),)
+        expiring = expiry_counts([row for row in rows if row[0] == database])
+        known = None if is_all_here else 1
+        wanted = [(len(keys), len(keys), *pair)[:known] for pair in expiring]
         wait_until(
-            lambda: counts(client, database)[: len(wanted)] == wanted,
+            lambda: counts(client, database)[:known] in wanted,
             COUNT_SECONDS,
-            f"the counts of database {database} are {wanted}",
+            f"the counts of database {database} are among {wanted}",
         )
     client.call("SELECT", "0")
     return rows

@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """SCAN, INFO, CLIENT PAUSE and the Cluster port answer as in Redis, and scripts as in Valkey."""
 
-from functools import cache
 from typing import Any
 
 import helpers  # noqa: F401
@@ -20,12 +19,14 @@ server.register_function{function_name='look', flags={'no-writes'},
   callback=function() return 1 end}
 """
 
+started: list[Masters] = []
 
-@cache
+
 def masters() -> Masters:
-    cluster = Masters(3, 16, STEADY).start()
-    keep(cluster.nodes)
-    return cluster
+    if not started or not started[-1].living():  # A test that fails takes its cluster with it.
+        started.append(Masters(3, 16, STEADY).start())
+        keep(started[-1].nodes)
+    return started[-1]
 
 
 def connect() -> Any:

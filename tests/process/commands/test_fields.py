@@ -100,7 +100,9 @@ def test_a_million_fields_that_are_due_stall_no_turn():
         check_eq(cluster.call("RESTORE", "key", 0, payload), "OK", "RESTORE")
         check_eq(cluster.call("HLEN", "key"), 1, "HLEN")
         check_eq(cluster.call("HRANDFIELD", "key"), b"stays", "HRANDFIELD")
-        wait_until(lambda: b"expires=0" in cluster.call("INFO", "keyspace"), 200, "all are purged")
+        wait_until(
+            lambda: b"subexpiry=0" in cluster.call("INFO", "keyspace"), 200, "all are purged"
+        )
     check_eq(cluster.call("HGETALL", "key"), [b"stays", b"v"], "HGETALL")
 
 
