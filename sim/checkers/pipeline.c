@@ -307,8 +307,12 @@ static bool told_values(const struct pipeline *p,
     return is_good;
 }
 
-/* KEYS must list exactly the existing keys, each once. */
-static bool told_keys(const struct pipeline *p, const struct resp_value *v, struct bytes items)
+/* A list must have exactly the existing keys before the place `end`, each once. 0 means no end. */
+static bool told_keys(const struct pipeline *p,
+                      const struct resp_value *v,
+                      struct bytes items,
+                      uint64_t end,
+                      bool has_others)
 {
     bool is_found[PIPELINE_KEYS] = {false};
     if (v->type != RESP_TYPE_ARRAY) {
@@ -327,20 +331,26 @@ static bool told_keys(const struct pipeline *p, const struct resp_value *v, stru
                 break;
             }
         }
+        if (key == PIPELINE_KEYS && has_others) {
+            continue;
+        }
         if (key == PIPELINE_KEYS || is_found[key]) {
             return false;
         }
         is_found[key] = true;
     }
     for (unsigned i = 0; i < PIPELINE_KEYS; i++) {
-        if (!p->keys[i].is_unsure && is_found[i] != is_there(&p->keys[i])) {
+        char name[NAME_BYTES];
+        print_name(p, i, name);
+        bool is_covered = end == 0 || place_of_key(bytes_of_text(name)) < end;
+        if (!p->keys[i].is_unsure && is_found[i] != (is_covered && is_there(&p->keys[i]))) {
             return false;
         }
     }
     return true;
 }
 
-static bool told_page(const struct resp_value *v, struct bytes items)
+static bool told_page(const struct pipeline *p, const struct resp_value *v, struct bytes items)
 {
     struct resp_value cursor;
     struct resp_value keys;
@@ -348,7 +358,7 @@ static bool told_page(const struct resp_value *v, struct bytes items)
     return v->type == RESP_TYPE_ARRAY && v->count == 2 &&
            resp_value_read(&items, &cursor) == STATUS_OK && cursor.type == RESP_TYPE_BULK &&
            scan_cursor_read(cursor.text, &number) && resp_value_read(&items, &keys) == STATUS_OK &&
-           keys.type == RESP_TYPE_ARRAY;
+           told_keys(p, &keys, items, number, true);
 }
 
 static bool told_incr(struct pipeline_key *key, const struct resp_value *v)
@@ -411,9 +421,9 @@ bool pipeline_told(struct pipeline *p, const struct resp_value *v, struct bytes 
     case PIPELINE_DBSIZE:
         return is_integer(v, count_sure(p), p->database > 0 ? count_most(p) : DBSIZE_MAX);
     case PIPELINE_SCAN:
-        return told_page(v, items);
+        return told_page(p, v, items);
     case PIPELINE_KEYS_OWN:
-        return told_keys(p, v, items);
+        return told_keys(p, v, items, 0, false);
     case PIPELINE_RANDOMKEY:
         return resp_value_is_null(v) ? count_sure(p) == 0 : v->type == RESP_TYPE_BULK;
     case PIPELINE_ORDER:

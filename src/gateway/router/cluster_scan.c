@@ -244,6 +244,7 @@ static bool take_page(struct router_subrequest *t, const struct scan_step *step)
     scan->has_advanced = true;
     if (scan->cursor != 0 && scan->spent < scan->count_max && scan->keys.size < SCAN_REPLY_BYTES &&
         may_answer_soon(t->router, router_group_of_cursor(t->router, scan->cursor))) {
+        reached("router: a SCAN takes a further step");
         return true;
     }
     write_page(t->request, scan);

@@ -105,7 +105,8 @@ static void answer(const struct pipeline *p,
         buf_printf(out, ":%u\r\n", count_there(s) + (p->database == 0 ? 7 : 0));
         return;
     case PIPELINE_SCAN:
-        buf_append_text(out, "*2\r\n$1\r\n0\r\n*1\r\n$1\r\nx\r\n");
+        buf_append_text(out, "*2\r\n$1\r\n0\r\n");
+        put_keys(p, s, out);
         return;
     case PIPELINE_KEYS_OWN:
         put_keys(p, s, out);
