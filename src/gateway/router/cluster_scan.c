@@ -163,6 +163,7 @@ static bool take_slot(struct router_request *request,
     struct scan_step own = {.cursor = step->cursor, .keys = {.data = step->keys.data}};
     struct bytes rest = step->keys;
     struct resp_value key;
+    ensure(cluster_scan->only != NULL);
     while (own.count < step->count) {
         if (cluster_scan->count + own.count == cluster_scan->count_max ||
             resp_value_read(&rest, &key) != STATUS_OK || key.type != RESP_TYPE_BULK ||
