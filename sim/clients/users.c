@@ -189,6 +189,15 @@ static void judge_ban(struct acl_client *c, bool is_allowed)
     }
 }
 
+/* AUTH itself may go by old users, but nothing that follows it (ACL-10). */
+static void judge_login(struct acl_client *c, bool has_held)
+{
+    if (!grantee_explains(&c->all->users[c->user], c->login, has_held, c->login_us)) {
+        asker_fail(&c->asker,
+                   has_held ? "a revoked password has given access" : "a valid login is revoked");
+    }
+}
+
 static void judge(struct acl_client *c, bool is_allowed)
 {
     struct acl_clients *b = c->all;
@@ -196,11 +205,17 @@ static void judge(struct acl_client *c, bool is_allowed)
     uint64_t from_us = c->verb == ACL_CLIENT_EXEC && !is_allowed ? c->queued_us : c->asker.sent_us;
     if (c->verb == ACL_CLIENT_BANNED) {
         judge_ban(c, is_allowed);
+    } else if (c->verb == ACL_CLIENT_AUTH && is_allowed) {
+        c->login = c->need;
+        c->login_us = c->asker.sent_us;
     } else if (!grantee_explains(&b->users[c->user], c->need, is_allowed, from_us) &&
                (is_allowed || !may_be_unaware(c))) {
         asker_fail(&c->asker,
                    is_allowed ? "a right is honoured although the user does not have it"
                               : "a right that the user has is refused");
+    }
+    if (c->life != 0) {
+        judge_login(c, true);
     }
     if (c->verb == ACL_CLIENT_BANNED ? !is_allowed : is_allowed) {
         b->unaware_boots[c->asker.node] = 0;
@@ -245,6 +260,9 @@ static void on_done(void *owner, enum fate fate, struct bytes replies)
     if (fate == FATE_TOLD && (v.type != RESP_TYPE_ERROR || is_refusal(c, &v))) {
         judge(c, v.type != RESP_TYPE_ERROR);
         go_on(c, v.type != RESP_TYPE_ERROR);
+    } else if (fate == FATE_TOLD && c->life != 0 && contains(v.text, "NOAUTH ")) {
+        judge_login(c, false);
+        asker_hang_up(&c->asker);
     } else if (fate == FATE_TOLD) {
         take_error(c, v);
     }

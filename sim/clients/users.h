@@ -49,6 +49,8 @@ struct acl_client {
     enum acl_client_verb verb;
     struct need need; /* With ACL_CLIENT_BANNED its number is that of the ban. */
     uint64_t queued_us;
+    struct need login; /* its password */
+    uint64_t login_us; /* when it sent that */
 };
 
 struct acl_clients {

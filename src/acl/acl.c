@@ -2,6 +2,34 @@
 
 #include "acl/rights.h"
 
+static bool takes_preset(const struct acl *acl,
+                         const struct users *users,
+                         const struct digest *hash)
+{
+    return (users_default(users)->flags & USER_NOPASS) != 0 ||
+           (acl->seeding == ACL_PRESET_CHANGES && !users_have_preset(users, hash));
+}
+
+static void give_all_rights(struct user *user)
+{
+    user->flags |= USER_ON;
+    user->rights.size = 0;
+    buf_append_text(&user->rights, RIGHTS_ALL);
+}
+
+/* The saved users take the preset only if the stored ones would, so an old value stays invalid. */
+static void preset_saved(struct acl *acl, const struct digest *hash)
+{
+    struct user *user = users_default(&acl->saved);
+    if (acl->seeding == ACL_PRESET_RESETS) {
+        give_all_rights(user);
+    }
+    if (acl->seeding == ACL_PRESET_RESETS || takes_preset(acl, &acl->saved, hash)) {
+        user_set_only_password(user, hash);
+    }
+    acl_remember(acl, user, &acl->preset, hash);
+}
+
 static void preset(struct acl *acl, struct user *user, const char *password)
 {
     acl->has_preset = true;
@@ -9,6 +37,9 @@ static void preset(struct acl *acl, struct user *user, const char *password)
     struct digest hash = password_hash(&user->salt, &acl->preset);
     user_set_only_password(user, &hash);
     acl_remember(acl, user, &acl->preset, &hash);
+    if (acl->saved.count > 0) {
+        preset_saved(acl, &hash);
+    }
 }
 
 void acl_init(struct acl *acl, struct env *env, const struct acl_options *options)
@@ -24,9 +55,13 @@ void acl_init(struct acl *acl, struct env *env, const struct acl_options *option
     denials_init(&acl->denials);
     struct user *user =
         users_add(&acl->users, bytes_of_text(USER_DEFAULT), 0, salt_random(env, acl->cost));
-    user->flags = USER_ON | USER_NOPASS;
-    user->rights.size = 0;
-    buf_append_text(&user->rights, RIGHTS_ALL);
+    user->flags = USER_NOPASS;
+    give_all_rights(user);
+    if (options->saved.size > 0 && users_decode(&acl->saved, options->saved)) {
+        user->salt = users_default(&acl->saved)->salt; /* One hash of the preset then fits both. */
+    } else {
+        users_clear(&acl->saved);
+    }
     if (options->requirepass != NULL && options->requirepass[0] != '\0') {
         preset(acl, user, options->requirepass);
     }
@@ -36,6 +71,7 @@ void acl_init(struct acl *acl, struct env *env, const struct acl_options *option
 void acl_deinit(struct acl *acl)
 {
     users_clear(&acl->users);
+    users_clear(&acl->saved);
     denials_trim(&acl->denials, 0);
 }
 
@@ -57,6 +93,7 @@ static void keep_memories(const struct acl *acl, struct users *users)
 static void announce(struct acl *acl, int64_t version)
 {
     acl->version = version;
+    users_clear(&acl->saved);
     if (acl->changed != NULL) {
         acl->changed(acl->owner);
     }
@@ -104,9 +141,7 @@ static bool can_anybody_log_in(const struct users *users)
 static void reset_default(const struct acl *acl, struct user *user, const struct digest *hash)
 {
     user_set_only_password(user, hash);
-    user->flags |= USER_ON;
-    user->rights.size = 0;
-    buf_append_text(&user->rights, RIGHTS_ALL);
+    give_all_rights(user);
     env_log(acl->env,
             ENV_LEVEL_WARNING,
             "the user default is reset to this node's password and all rights; take "
@@ -119,8 +154,7 @@ void acl_apply_preset(const struct acl *acl, struct users *users, const struct d
     bool is_locked_out = !can_anybody_log_in(&acl->users);
     bool is_valid = user_find_password(user, hash) != NULL;
     bool is_known = users_have_preset(users, hash);
-    bool is_taken =
-        (user->flags & USER_NOPASS) != 0 || (acl->seeding == ACL_PRESET_CHANGES && !is_known);
+    bool is_taken = takes_preset(acl, users, hash);
     /* Of founders that differ, the one that is right must still be able to correct the others. */
     if (is_taken || is_valid || acl->seeding != ACL_PRESET_FOUNDS) {
         (void)users_add_preset(users, hash);

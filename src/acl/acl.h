@@ -32,13 +32,15 @@ struct acl_options {
     const char *requirepass; /* NULL or empty if there is none */
     uint8_t cost;            /* of new users' passwords; 0 selects PASSWORD_COST_DEFAULT */
     enum acl_seeding seeding;
+    struct bytes saved; /* the stored form of the users before this start, or empty */
 };
 
 struct acl {
     struct env *env;
     enum acl_state state;
     struct users users;
-    size_t users_bytes;    /* of their stored form */
+    struct users saved;    /* those from before this start, until any are read (ACL-11) */
+    size_t users_bytes;    /* of the stored form of `users` */
     int64_t version;       /* of those users; at 0 they are only the default user */
     int64_t version_heard; /* Another node has said that this one is stored. */
     uint64_t lease_until_us;
@@ -69,10 +71,22 @@ static inline bool acl_is_current(const struct acl *acl, uint64_t now_us)
            (now_us < acl->lease_until_us && acl->version >= acl->version_heard && !acl->has_preset);
 }
 
+/* Returns the latest users that the node knows. While it is current, these are `users`. */
+static inline const struct users *acl_last_users(const struct acl *acl)
+{
+    return acl->saved.count > 0 ? &acl->saved : &acl->users;
+}
+
+/* Without this, the node has only heard that there are users, and its default user is made up. */
+static inline bool acl_knows_users(const struct acl *acl)
+{
+    return acl->state != ACL_GUARDED || acl->version > 0 || acl->has_preset || acl->saved.count > 0;
+}
+
 /* Returns what CONFIG GET shows as requirepass. */
 static inline const char *acl_shown_password(const struct acl *acl)
 {
-    return (users_default(&acl->users)->flags & USER_NOPASS) != 0 ? "" : PASSWORD_SHOWN;
+    return (users_default(acl_last_users(acl))->flags & USER_NOPASS) != 0 ? "" : PASSWORD_SHOWN;
 }
 
 /* Takes the users over if their version is newer. They are cleared in any case. */

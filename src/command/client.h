@@ -19,6 +19,8 @@ struct user;     /* acl/users.h */
 enum client_login {
     CLIENT_LOGIN_UNDECIDED, /* No command has come yet while the node knew the users. */
     CLIENT_LOGIN_NONE,
+    /* Only the last known users have accepted it, so `user` is still the default one (ACL-10). */
+    CLIENT_LOGIN_PROVISIONAL,
     CLIENT_LOGIN_IMPLIED, /* The default user needed no password at the first command. */
     CLIENT_LOGIN_PROVED,
 };

@@ -62,6 +62,13 @@ enum command_audit {
     AUDIT_IMPORT,  /* unless the step of the import carries znodes */
 };
 
+/* This says what becomes of a command while the node cannot confirm its users (ACL-7). */
+enum command_outage {
+    OUTAGE_WAITS,
+    OUTAGE_OBSERVES, /* It runs, because it shows no data and changes only its connection. */
+    OUTAGE_FAILS,    /* It shows too much for that, but waiting would hold up an exporter. */
+};
+
 /* A session looks at a command with a role even when it does not run the handler. */
 enum command_role {
     ROLE_NONE,

@@ -336,6 +336,7 @@ struct command {
     enum command_secrets secrets;
     enum command_audit audit;
     enum command_role role;
+    enum command_outage outage;
     bool sets_context;       /* If it failed, the commands behind it would mean something else. */
     bool ignores_pause;      /* An operator needs it to log in or to end a pause (SERVER-8). */
     bool serves_subscribers; /* A connection that only listens may send it. */

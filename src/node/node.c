@@ -519,6 +519,7 @@ static enum status start_server(struct node *node, struct error *error)
         .recency = node->recency,
     };
     server_init(&node->server, node->env, node->router, &node->stats, &options, &facts);
+    buf_clear(&node->users_marker.copy, 0);
     node->scripts.server = &node->server.facts;
     node->scripts.recency = node->recency;
     server_set_level(&node->server, node->cluster.level, node->cluster.options.level_newest);
@@ -656,6 +657,7 @@ void node_destroy(struct node *node)
     combiner_destroy(node->combiner);
     locker_destroy(node->locker);
     if (node->server.env != NULL) {
+        buf_deinit(&node->users_marker.copy);
         server_deinit(&node->server);
         front_deinit(&node->front);
     }

@@ -64,6 +64,9 @@ struct users_marker {
     uint64_t retry_us;
     bool is_under_way;
     bool is_written;
+    struct buf copy;   /* of the users, as it was read at the start or is being written */
+    int64_t version;   /* of the users in that copy, or 0 if that is not known */
+    uint32_t checksum; /* of the copy on disk, or 0 */
 };
 
 /* Empty children wait until then for the splits that were planned up to this epoch. */

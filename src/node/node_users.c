@@ -1,12 +1,19 @@
 /*
  * The empty file DIR/users says that the cluster may have users. A node that starts with it serves
- * nobody before it has read them (ACL-3).
+ * nobody before it has read them (ACL-3). DIR/users.last has the users that it last read, by which
+ * it lets operators look at it if it starts during an outage (ACL-11).
  */
+#include "base/crc.h"
+#include "base/endian.h"
 #include "base/level.h"
 #include "node/node_internal.h"
 
 #define USERS_FILE "users"
+#define COPY_FILE "users.last"
+#define CHECKSUM_BYTES 4u
 #define RETRY_US 1000000u
+/* The loop encodes all users for a copy, so a large one is renewed only every few seconds. */
+#define PAUSE_US_PER_BYTE 1u
 
 static enum acl_seeding seeding_of(const struct node *node)
 {
@@ -18,6 +25,41 @@ static enum acl_seeding seeding_of(const struct node *node)
     }
     bool is_first = !node->cluster.identity.is_formed || node->cluster.identity.start_number == 1;
     return is_first ? ACL_PRESET_FOUNDS : ACL_PRESET_CHANGES;
+}
+
+static struct bytes users_in(const struct buf *copy)
+{
+    return bytes_of(copy->data + CHECKSUM_BYTES, copy->size - CHECKSUM_BYTES);
+}
+
+static uint32_t checksum_of(const struct buf *copy)
+{
+    return crc32c(0, users_in(copy).data, users_in(copy).size);
+}
+
+/* A copy that is torn or damaged counts as none, because group 0 has the original. */
+static struct bytes read_copy(struct users_marker *m)
+{
+    char path[DISK_PATH_BYTES];
+    struct env_file *file = NULL;
+    uint64_t size = 0;
+    size_t got = 0;
+    disk_path(path, m->dir, COPY_FILE);
+    if (env_file_open(m->env, path, ENV_OPEN_READ, &file) != STATUS_OK) {
+        return (struct bytes){0};
+    }
+    if (env_file_size(m->env, file, &size) == STATUS_OK && size > CHECKSUM_BYTES &&
+        size <= CHECKSUM_BYTES + LIMIT_USERS_BYTES &&
+        env_file_read(m->env, file, 0, buf_reserve(&m->copy, size), size, &got) == STATUS_OK) {
+        buf_extend(&m->copy, got);
+    }
+    env_file_close(m->env, file);
+    if (m->copy.size <= CHECKSUM_BYTES || get_u32_le(m->copy.data) != checksum_of(&m->copy)) {
+        return (struct bytes){0};
+    }
+    reached("node: a start finds the last known users");
+    m->checksum = get_u32_le(m->copy.data);
+    return users_in(&m->copy);
 }
 
 struct acl_options node_users_options(struct node *node)
@@ -32,28 +74,42 @@ struct acl_options node_users_options(struct node *node)
     disk_path(path, node->options.config.data_dir, USERS_FILE);
     enum status s = env_file_open(node->env, path, ENV_OPEN_READ, &file);
     env_file_close(node->env, s == STATUS_OK ? file : NULL);
-    node->users_marker.is_written = s == STATUS_OK;
+    node->users_marker = (struct users_marker){
+        .env = node->env,
+        .dir = node->options.config.data_dir,
+        .is_written = s == STATUS_OK,
+        .copy = buf_empty(BUF_UNBOUNDED),
+    };
     if (s != STATUS_NOT_FOUND) {
         o.state = ACL_GUARDED;
+        o.saved = read_copy(&node->users_marker);
     } else if (node->cluster.identity.level >= LEVEL_USERS || node->cluster.identity.has_joined) {
         o.state = ACL_UNSURE;
     }
     return o;
 }
 
+static enum status create(const struct users_marker *m, const char *path)
+{
+    struct env_file *file = NULL;
+    enum status s = env_file_open(m->env, path, ENV_OPEN_CREATE, &file);
+    if (s == STATUS_OK) {
+        s = m->copy.size > 0 ? env_file_write(m->env, file, 0, buf_bytes(&m->copy)) : STATUS_OK;
+        s = s == STATUS_OK ? env_file_sync(m->env, file) : s;
+        env_file_close(m->env, file);
+    }
+    return s == STATUS_OK || s == STATUS_EXISTS ? env_dir_sync(m->env, m->dir) : s;
+}
+
+/* The old copy goes first, so that a full disk does not preserve a revoked password. */
 static void write_run(struct env_work *work)
 {
     struct users_marker *m = container_of(work, struct users_marker, work);
     char path[DISK_PATH_BYTES];
-    struct env_file *file = NULL;
-    disk_path(path, m->dir, USERS_FILE);
-    m->status = env_file_open(m->env, path, ENV_OPEN_CREATE, &file);
-    if (m->status == STATUS_OK) {
-        m->status = env_file_sync(m->env, file);
-        env_file_close(m->env, file);
-    }
-    if (m->status == STATUS_OK || m->status == STATUS_EXISTS) {
-        m->status = env_dir_sync(m->env, m->dir);
+    disk_path(path, m->dir, m->is_written ? COPY_FILE : USERS_FILE);
+    m->status = m->is_written ? env_file_remove(m->env, path) : STATUS_OK;
+    if (m->status == STATUS_OK || m->status == STATUS_NOT_FOUND) {
+        m->status = create(m, path);
     }
 }
 
@@ -61,24 +117,50 @@ static void write_done(struct env_work *work)
 {
     struct users_marker *m = container_of(work, struct users_marker, work);
     m->is_under_way = false;
-    m->is_written = m->status == STATUS_OK;
-    m->retry_us = env_now_us(m->env) + RETRY_US;
-    if (!m->is_written && m->status != STATUS_NO_SPACE) {
-        env_halt(m->env, "cannot write %s/users; check the disk", m->dir);
+    m->retry_us = env_now_us(m->env) + m->copy.size * PAUSE_US_PER_BYTE;
+    buf_clear(&m->copy, 0);
+    if (m->status == STATUS_OK) {
+        m->is_written = true;
+    } else if (m->status == STATUS_NO_SPACE) {
+        m->retry_us += RETRY_US;
+        m->version = 0;
+        m->checksum = 0;
+    } else {
+        env_halt(m->env,
+                 "cannot write %s/%s; check the disk",
+                 m->dir,
+                 m->is_written ? COPY_FILE : USERS_FILE);
     }
+}
+
+/* Returns false if the disk has these users already, as it usually does after a start. */
+static bool encode_copy(struct users_marker *m, const struct acl *acl)
+{
+    uint32_t before = m->checksum;
+    buf_append(&m->copy, &before, CHECKSUM_BYTES);
+    users_encode(&acl->users, &m->copy);
+    m->version = acl->version;
+    m->checksum = checksum_of(&m->copy);
+    put_u32_le(m->copy.data, m->checksum);
+    if (m->checksum == before) {
+        buf_clear(&m->copy, 0);
+    }
+    return m->copy.size > 0;
 }
 
 void node_users_flush(struct node *node)
 {
     struct users_marker *m = &node->users_marker;
-    if (node->server.acl.state == ACL_GUARDED && !m->is_written && !m->is_under_way &&
-        node->cluster.state == NODE_STATE_RUNNING && env_now_us(node->env) >= m->retry_us) {
-        *m = (struct users_marker){
-            .work = {.run = write_run, .done = write_done},
-            .env = node->env,
-            .dir = node->options.config.data_dir,
-            .is_under_way = true,
-        };
+    const struct acl *acl = &node->server.acl;
+    if (acl->state != ACL_GUARDED || m->is_under_way || node->cluster.state != NODE_STATE_RUNNING) {
+        return;
+    }
+    /* An older build would not renew the copy. */
+    bool is_outdated = m->version != acl->version && node->cluster.level >= LEVEL_HOSTS;
+    if ((!m->is_written || is_outdated) && env_now_us(node->env) >= m->retry_us &&
+        (!m->is_written || encode_copy(m, acl))) {
+        m->work = (struct env_work){.run = write_run, .done = write_done};
+        m->is_under_way = true;
         env_work_submit(node->env, &m->work);
     }
 }

@@ -27,8 +27,8 @@ enum outcome {
     OUTCOME_NOT_FORMED,
     OUTCOME_REFUSED, /* It answers, but gives no report. */
     OUTCOME_NO_ROOM,
-    OUTCOME_NO_MAJORITY, /* Nobody can log in (ACL-7). */
-    OUTCOME_DENIED,      /* It has judged the user, so it has a majority. */
+    OUTCOME_NO_MAJORITY, /* It cannot confirm the login (ACL-7). */
+    OUTCOME_DENIED,      /* It has judged the user. */
     OUTCOME_ANSWERED,
 };
 

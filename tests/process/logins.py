@@ -70,6 +70,8 @@ def launch(*nodes: Server) -> None:
 
 def settled(where: Server | Client, line: str) -> Any:
     """Returns the first reply that is not about the state of the cluster."""
+    if line.startswith("AUTH "):
+        settled(where, "ECHO current")  # AUTH alone may go by the last known users.
     replies = []
 
     def is_final() -> bool:

@@ -136,6 +136,7 @@ static const struct command client_subcommands[] = {
     },
     {
         .name = "id",
+        .outage = OUTAGE_OBSERVES,
         CLIENT_COMMAND(0),
         .handler = client_id_run,
         .arity = 2,
@@ -169,6 +170,7 @@ static const struct command client_subcommands[] = {
     },
     {
         .name = "list",
+        .outage = OUTAGE_FAILS,
         .audit = AUDIT_NEVER,
         CLIENT_COMMAND(COMMAND_ADMIN),
         .handler = client_list_run,
@@ -243,6 +245,7 @@ static const struct command client_subcommands[] = {
     },
     {
         .name = "setname",
+        .outage = OUTAGE_OBSERVES,
         CLIENT_COMMAND(0),
         .handler = client_setname_run,
         .arity = 3,
@@ -306,6 +309,7 @@ static const struct command client_subcommands[] = {
     },
     {
         .name = "setinfo",
+        .outage = OUTAGE_OBSERVES,
         .ignores_pause = true,
         CLIENT_COMMAND(0),
         .handler = client_setinfo_run,

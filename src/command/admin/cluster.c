@@ -32,14 +32,15 @@ static enum command_result map_swap_run(struct command_call *call);
 #define DOUGONG_ROW(name_, what, complexity_, summary_)                                            \
     {                                                                                              \
         .name = (name_), SUBCOMMAND, .handler = report_run, .form = (what), .arity = 2,            \
-        .flags = COMMAND_STALE_OK, .complexity = (complexity_), .summary = (summary_),             \
+        .outage = OUTAGE_OBSERVES, .flags = COMMAND_STALE_OK, .complexity = (complexity_),         \
+        .summary = (summary_),                                                                     \
     }
 
 /* The catalog gathers the health reports of all nodes for these. */
 #define DOUGONG_CHECKUP(name_, handler_, summary_)                                                 \
     {                                                                                              \
         .name = (name_), SUBCOMMAND, .handler = (handler_), .arity = 2,                            \
-        .preparation = PREPARE_HEALTH, .only_asks_nodes = true,                                    \
+        .preparation = PREPARE_HEALTH, .only_asks_nodes = true, .outage = OUTAGE_OBSERVES,         \
         .flags = COMMAND_PREPARED | COMMAND_STALE_OK | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI,       \
         .complexity = "O(N) where N is the number of groups", .summary = (summary_),               \
     }
@@ -150,6 +151,7 @@ static const struct command dougong_subcommands[] = {
                 "Lists the groups, their slots, leaders and replicas"),
     {
         .name = "locate",
+        .outage = OUTAGE_OBSERVES,
         SUBCOMMAND,
         .handler = report_run,
         .form = COMMAND_CLUSTER_LOCATE,
@@ -165,6 +167,7 @@ static const struct command dougong_subcommands[] = {
                 "Lists the transactions that this node coordinates or whose outcome it waits for"),
     {
         .name = "metrics",
+        .outage = OUTAGE_OBSERVES,
         SUBCOMMAND,
         .handler = report_run,
         .form = COMMAND_CLUSTER_METRICS,
@@ -184,6 +187,7 @@ static const struct command dougong_subcommands[] = {
                 "Returns the table of nodes and replicas as text"),
     {
         .name = "events",
+        .outage = OUTAGE_OBSERVES,
         SUBCOMMAND,
         .handler = report_run,
         .form = COMMAND_CLUSTER_EVENTS,

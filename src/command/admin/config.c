@@ -46,6 +46,7 @@ static const char *const help_lines[] = {
 static const struct command config_subcommands[] = {
     {
         ROW("get", get_run, -3, "2.0.0"),
+        .outage = OUTAGE_OBSERVES,
         .audit = AUDIT_NEVER,
         .syntax = "parameter ...",
         .complexity = PER_PARAMETER,

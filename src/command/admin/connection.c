@@ -21,6 +21,7 @@ static enum command_result quit_run(struct command_call *call);
 const struct command command_table_connection[] = {
     {
         .name = "ping",
+        .outage = OUTAGE_OBSERVES,
         .serves_subscribers = true,
         .runs_on_any_node = true,
         .handler = ping_run,
@@ -47,6 +48,7 @@ const struct command command_table_connection[] = {
     },
     {
         .name = "hello",
+        .outage = OUTAGE_OBSERVES,
         .ignores_pause = true,
         .secrets = SECRETS_LOGIN_OPTION,
         .handler = hello_run,
@@ -60,6 +62,7 @@ const struct command command_table_connection[] = {
     },
     {
         .name = "auth",
+        .outage = OUTAGE_OBSERVES,
         .ignores_pause = true,
         .secrets = SECRETS_LOGIN,
         .handler = auth_run,
@@ -184,7 +187,7 @@ static enum command_result auth_run(struct command_call *call)
         return command_fail(call, ERROR_SYNTAX);
     }
     if (call->arg_count == 2 &&
-        (users_default(&call->server->acl->users)->flags & USER_NOPASS) != 0) {
+        (users_default(acl_last_users(call->server->acl))->flags & USER_NOPASS) != 0) {
         return command_fail(call,
                             ERROR_NEEDLESS_AUTH
                             " <password> called without any password configured for the "

@@ -25,7 +25,7 @@ static enum command_result list_run(struct command_call *call);
         .name = (name_), .container = "command", .handler = (run), .arity = (arity_),              \
         .flags = COMMAND_STALE_OK, .section = SECTION_SERVER, .since = (since_),                   \
         .complexity = (complexity_), .summary = (summary_), .also_in = CATEGORY_CONNECTION,        \
-        .tips = __VA_ARGS__,                                                                       \
+        .outage = OUTAGE_OBSERVES, .tips = __VA_ARGS__,                                            \
     }
 
 #define TIP_ORDER "nondeterministic_output_order"
@@ -113,6 +113,7 @@ static const struct command command_subcommands[] = {
 const struct command command_table_introspect[] = {
     {
         .name = "command",
+        .outage = OUTAGE_OBSERVES,
         .handler = command_run,
         .arity = -1,
         .flags = COMMAND_STALE_OK,

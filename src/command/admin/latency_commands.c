@@ -44,6 +44,7 @@ static const char *const slowlog_help[] = {
 static const struct command slowlog_subcommands[] = {
     {
         .name = "get",
+        .outage = OUTAGE_FAILS,
         .audit = AUDIT_NEVER,
         SLOWLOG_COMMAND,
         .handler = slowlog_get_run,
@@ -63,6 +64,7 @@ static const struct command slowlog_subcommands[] = {
     },
     {
         .name = "len",
+        .outage = OUTAGE_OBSERVES,
         .audit = AUDIT_NEVER,
         SLOWLOG_COMMAND,
         .handler = slowlog_len_run,
@@ -106,7 +108,8 @@ static const char *const latency_help[] = {
 };
 
 #define LATENCY_REPORT_COMMAND                                                                     \
-    .audit = AUDIT_NEVER, LATENCY_COMMAND, .since = "2.8.13", .complexity = "O(1)",                \
+    .audit = AUDIT_NEVER, LATENCY_COMMAND, .outage = OUTAGE_OBSERVES, .since = "2.8.13",           \
+    .complexity = "O(1)",                                                                          \
     .tips = "nondeterministic_output request_policy:all_nodes response_policy:special"
 
 static const struct command latency_subcommands[] = {
@@ -134,6 +137,7 @@ static const struct command latency_subcommands[] = {
     },
     {
         .name = "histogram",
+        .outage = OUTAGE_OBSERVES,
         .audit = AUDIT_NEVER,
         LATENCY_COMMAND,
         .handler = latency_histogram_run,

@@ -44,6 +44,9 @@ bool credentials_are_right(const struct acl *acl,
 bool client_log_in(struct command_call *call, const struct credentials *credentials)
 {
     struct client *c = call->client;
+    if (c->login == CLIENT_LOGIN_PROVISIONAL) {
+        return true; /* The session has checked these credentials, and keeps them (ACL-10). */
+    }
     const struct user *user = users_find(&call->server->acl->users, credentials->user);
     if (!credentials_are_right(call->server->acl, user, credentials)) {
         struct verdict v = {.reason = DENIAL_AUTH, .object = call->args[0]};

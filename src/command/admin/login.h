@@ -29,7 +29,8 @@ void client_log_out(struct client *c, const struct acl *acl);
 /* Until it has logged in, a client has the default user. */
 static inline bool client_must_log_in(const struct client *c)
 {
-    return c->login < CLIENT_LOGIN_IMPLIED && !user_is_open(c->user);
+    return c->login < CLIENT_LOGIN_IMPLIED && c->login != CLIENT_LOGIN_PROVISIONAL &&
+           !user_is_open(c->user);
 }
 
 #endif

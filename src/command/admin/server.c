@@ -26,6 +26,7 @@ static enum command_result waitaof_run(struct command_call *call);
 const struct command command_table_server[] = {
     {
         .name = "info",
+        .outage = OUTAGE_OBSERVES,
         .runs_on_any_node = true,
         .handler = info_run,
         .arity = -1,

@@ -82,6 +82,7 @@ static bool renew(struct catalog_routine *routine, uint64_t started_us)
                                         : routine_read_series(routine, &catalog_users))) {
         return false;
     }
+    users_clear(&acl->saved); /* A recovery may have left no users to replace them. */
     acl->lease_until_us =
         acl->state == ACL_GUARDED ? started_us + (uint64_t)ACL_LEASE_MS * MS_US : 0;
     return true;

@@ -4,66 +4,14 @@
  */
 #include "base/crc.h"
 #include "base/mem.h"
-#include "command/admin/client_tracking.h"
-#include "command/admin/config.h"
 #include "command/admin/login.h"
 #include "command/rights.h"
 #include "gateway/session/internal.h"
 #include "protocol/resp_writer.h"
 
-/* Nodes that have just come back are connected within this time. */
-#define OUTAGE_WAIT_MS 2000u
-#define OUTAGE_WAIT_TRIPS 8u
-
 static struct bytes rights_of(const struct session *session)
 {
     return buf_bytes(&session->client.user->rights);
-}
-
-/* ---- waiting for current users --------------------------------------------------------------- */
-
-/* A node that has never heard of users lets operators look at it, even without a majority. */
-static bool stays_on_node(const struct acl *acl, const struct txn_command *c)
-{
-    struct credentials credentials;
-    return c->command->policy == COMMAND_LOCAL &&
-           ((c->command->flags & (COMMAND_PUBSUB | COMMAND_PREPARED)) == 0 ||
-            c->command->only_asks_nodes) &&
-           command_container_role(c->command) != ROLE_OF_USERS &&
-           !command_credentials(c->command, c->args, c->arg_count, &credentials) &&
-           !command_sets_password(c->command, c->args, c->arg_count, acl) &&
-           config_limit_change(c->command, c->args, c->arg_count).named == 0 &&
-           !command_listens(c->command, c->args, c->arg_count);
-}
-
-static bool needs_current_users(const struct acl *acl, const struct txn_command *c)
-{
-    if (acl->state == ACL_UNSURE) {
-        return !stays_on_node(acl, c);
-    }
-    return !c->command->sets_context;
-}
-
-/* Whoever logs in to ask what is wrong would give up before the request timeout (ACL-7). */
-static bool has_waited_enough(const struct session *session, const struct command *command)
-{
-    const struct server *s = session->server;
-    bool asks_for_state = command_container_role(command) == ROLE_OF_OPERATORS;
-    return s->missing != NULL && (asks_for_state || (command->flags & COMMAND_NO_AUTH) != 0) &&
-           session->deadline.is_set &&
-           env_now_us(s->env) - session->deadline.set_us >=
-               env_patience_ms(s->env, OUTAGE_WAIT_MS, OUTAGE_WAIT_TRIPS) * MS_US;
-}
-
-static void refuse_without_users(const struct server *s, struct buf *reply)
-{
-    if (s->missing != NULL) {
-        resp_write_errorf(reply,
-                          SESSION_NO_MAJORITY " (missing nodes: %s)" SESSION_NO_USERS,
-                          s->missing);
-    } else {
-        resp_write_error(reply, SESSION_USERS_UNKNOWN);
-    }
 }
 
 /* ---- admitting ------------------------------------------------------------------------------- */
@@ -90,7 +38,7 @@ static bool may(struct session *session,
 }
 
 /* Clients have a setting of its own for the password of Sentinels, which is easily forgotten. */
-static void refuse_stranger(const struct command *command, struct buf *reply)
+void session_refuse_stranger(const struct command *command, struct buf *reply)
 {
     bool is_sentinel = command_container_role(command) == ROLE_OF_SENTINELS;
     resp_write_errorf(reply,
@@ -98,87 +46,36 @@ static void refuse_stranger(const struct command *command, struct buf *reply)
                       is_sentinel ? " The Sentinels need the same login as the master." : "");
 }
 
-/*
- * A recovery is needed when nobody can log in, so it brings its own credentials, and is judged by
- * the users that this node has last known. It never logs the connection in (RECOVER-8).
- */
-static enum admission admit_recovery(struct session *session,
-                                     const struct txn_command *c,
-                                     struct buf *reply)
+enum admission session_judge(struct session *session,
+                             const struct txn_command *c,
+                             struct buf *reply)
 {
-    struct server *s = session->server;
-    struct credentials given = {bytes_of_text(USER_DEFAULT), bytes_of_text("")};
-    bool has_credentials = command_credentials(c->command, c->args, c->arg_count, &given);
-    if (s->acl.state == ACL_GUARDED && s->acl.version == 0 && !s->acl.has_preset) {
-        resp_write_error(reply,
-                         "ERR this node has not read the users since its start; ask another, or "
-                         "start it with --requirepass");
+    if (client_must_log_in(&session->client) && (c->command->flags & COMMAND_NO_AUTH) == 0) {
+        session_refuse_stranger(c->command, reply);
         return ADMISSION_REFUSED;
     }
-    if (has_credentials && session_awaits_scrypt(session, &given)) {
-        return ADMISSION_WAITS;
-    }
-    const struct user *user = users_find(&s->acl.users, given.user);
-    struct verdict v = {.reason = DENIAL_AUTH, .object = c->args[0]};
-    if (credentials_are_right(&s->acl, user, &given)) {
-        v = command_may(buf_bytes(&user->rights), c->command, c->args, c->arg_count);
-    } else if (!has_credentials) {
-        refuse_stranger(c->command, reply);
-        return ADMISSION_REFUSED;
-    }
-    if (v.reason == DENIAL_NONE) {
-        return ADMISSION_GRANTED;
-    }
-    verdict_log(&v, &s->facts, &session->client, "toplevel", &given.user);
-    if (v.reason == DENIAL_AUTH) {
-        resp_write_error(reply, "WRONGPASS invalid username-password pair or user is disabled.");
-    } else {
-        verdict_write(&v, VERDICT_DIRECT, reply);
-    }
-    return ADMISSION_REFUSED;
-}
-
-/* The map may show a majority that the logs lack. Then only the wait for the users tells. */
-static bool is_recovery_without_login(const struct session *session, const struct txn_command *c)
-{
-    const struct server *s = session->server;
-    struct credentials given;
-    if (c->command->preparation != PREPARE_RECOVER) {
-        return false;
-    }
-    return acl_is_current(&s->acl, session->taken_us)
-               ? command_credentials(c->command, c->args, c->arg_count, &given)
-               : s->missing != NULL || s->acl.version < s->acl.version_heard ||
-                     session->deadline.has_passed;
+    return may(session, c, VERDICT_DIRECT, reply) ? ADMISSION_GRANTED : ADMISSION_REFUSED;
 }
 
 enum admission session_admit(struct session *session,
                              const struct txn_command *c,
                              struct buf *reply)
 {
-    struct server *s = session->server;
     struct client *client = &session->client;
-    if (is_recovery_without_login(session, c)) {
-        return admit_recovery(session, c, reply);
+    if (c->command->preparation == PREPARE_RECOVER ||
+        !acl_is_current(&session->server->acl, session->taken_us)) {
+        return session_admit_in_outage(session, c, reply);
     }
-    if (acl_is_current(&s->acl, session->taken_us)) {
-        if (client->login == CLIENT_LOGIN_UNDECIDED) {
-            client->login = user_is_open(client->user) ? CLIENT_LOGIN_IMPLIED : CLIENT_LOGIN_NONE;
-        }
-    } else if (needs_current_users(&s->acl, c)) {
-        reached("server: a command waits for current users");
-        s->awaits_users = true;
-        if (!has_waited_enough(session, c->command) && session_level_wait(session)) {
-            return ADMISSION_WAITS;
-        }
-        refuse_without_users(s, reply);
-        return ADMISSION_REFUSED;
+    if (client->login >= CLIENT_LOGIN_IMPLIED) {
+        return may(session, c, VERDICT_DIRECT, reply) ? ADMISSION_GRANTED : ADMISSION_REFUSED;
     }
-    if (client_must_log_in(client) && (c->command->flags & COMMAND_NO_AUTH) == 0) {
-        refuse_stranger(c->command, reply);
-        return ADMISSION_REFUSED;
+    if (client->login == CLIENT_LOGIN_PROVISIONAL) {
+        return session_admit_in_outage(session, c, reply);
     }
-    return may(session, c, VERDICT_DIRECT, reply) ? ADMISSION_GRANTED : ADMISSION_REFUSED;
+    if (client->login == CLIENT_LOGIN_UNDECIDED) {
+        client->login = user_is_open(client->user) ? CLIENT_LOGIN_IMPLIED : CLIENT_LOGIN_NONE;
+    }
+    return session_judge(session, c, reply);
 }
 
 bool session_may_exec(struct session *session, struct buf *reply)
@@ -252,16 +149,23 @@ bool session_awaits_password(struct session *session, const struct txn_command *
 
 bool session_awaits_scrypt(struct session *session, const struct credentials *credentials)
 {
+    struct digest digest;
+    struct user *user = users_find(acl_last_users(&session->server->acl), credentials->user);
+    bool fits = credentials_digest(credentials, &digest);
+    return session_awaits_hash(session, fits ? user : NULL, &digest);
+}
+
+bool session_awaits_hash(struct session *session, struct user *user, const struct digest *digest)
+{
     struct acl *acl = &session->server->acl;
     struct password_check *check = session->password_check;
-    struct digest digest;
     bool is_sure = true;
-    struct user *user = users_find(&acl->users, credentials->user);
-    if (user != NULL && credentials_digest(credentials, &digest)) {
-        if (check != NULL && salt_equal(&check->hashing.salt, &user->salt)) {
+    if (user != NULL) {
+        if (check != NULL && salt_equal(&check->hashing.salt, &user->salt) &&
+            digest_equal(&check->hashing.digest, digest)) {
             acl_remember(acl, user, &check->hashing.digest, &check->hashing.hash);
         } else {
-            (void)acl_knows_password(acl, user, &digest, &is_sure);
+            (void)acl_knows_password(acl, user, digest, &is_sure);
         }
     }
     session_forget_password(session);
@@ -271,8 +175,8 @@ bool session_awaits_scrypt(struct session *session, const struct credentials *cr
         check->session = session;
         check->hashing = (struct hashing){
             .salt = user->salt,
-            .digest = digest,
-            .source = source_of(&session->client, credentials->user),
+            .digest = *digest,
+            .source = source_of(&session->client, buf_bytes(&user->name)),
             .done = on_hashed,
         };
         session_wait_begin(session, AWAIT_PASSWORD, NULL);

@@ -51,6 +51,12 @@ static bool offer(struct inquiry *q)
     if (q->started == 0) {
         return session_run(session, q->login, q->login_count, 0);
     }
+    if (q->options.shows_keys && session->client.login == CLIENT_LOGIN_PROVISIONAL) {
+        /* The rights below would be those of the default user. */
+        buf_clear(&q->reply, 0);
+        session_refuse_without_users(session, &q->reply);
+        return true;
+    }
     if (q->options.shows_keys &&
         !rights_allow_all_keys(buf_bytes(&session->client.user->rights), KEY_READ)) {
         fail(q, RIGHTS_NEED_ALL_KEYS);

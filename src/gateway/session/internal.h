@@ -80,9 +80,24 @@ void session_log_denial(struct session *session, const struct verdict *v, const 
 /* Returns true if the command has to wait for scrypt, and must be run again. */
 bool session_awaits_password(struct session *session, const struct txn_command *c);
 bool session_awaits_scrypt(struct session *session, const struct credentials *credentials);
+/* The user may be NULL. */
+bool session_awaits_hash(struct session *session, struct user *user, const struct digest *digest);
 void session_forget_password(struct session *session);
+void session_refuse_stranger(const struct command *command, struct buf *reply);
+/* Judges a command by the connection's login. */
+enum admission session_judge(struct session *session,
+                             const struct txn_command *c,
+                             struct buf *reply);
 /* Interrupts a blocked command that its user may not run any more. */
 void session_check_blocked_rights(struct session *session);
+
+/* outage.c */
+/* Works like session_admit, for a recovery, a provisional login, or users that are not current. */
+enum admission session_admit_in_outage(struct session *session,
+                                       const struct txn_command *c,
+                                       struct buf *reply);
+void session_refuse_without_users(struct session *session, struct buf *reply);
+void session_forget_login(struct session *session);
 
 /* cluster_mode.c: Call these only for a client with a topology. */
 /* Refuses an admitted command with MOVED if that is due and safe. */

@@ -14,6 +14,9 @@
 /* A node has learned the level within this time after its start, unless others are down. */
 #define YOUNG_MS 3000u
 #define YOUNG_TRIPS 16u
+/* Reading the users takes less, unless group 0 is out of order. The console waits for 2 s. */
+#define USERS_OVERDUE_MS 1200u
+#define USERS_OVERDUE_TRIPS 8u
 
 /* The timer keeps running, so a command that has to wait again keeps its deadline. */
 static void try_all_again(struct server *s)
@@ -52,7 +55,17 @@ void server_set_founding(struct server *s, bool is_founding)
 void server_set_missing(struct server *s, const char *missing)
 {
     s->missing = missing;
-    if (missing != NULL && s->awaits_users) {
+    if (!s->awaits_users) {
+        return;
+    }
+    uint64_t now_us = env_now_us(s->env);
+    if (s->users_awaited_us == 0) {
+        s->users_awaited_us = now_us;
+    }
+    bool was_overdue = s->are_users_overdue;
+    s->are_users_overdue = now_us - s->users_awaited_us >=
+                           env_patience_ms(s->env, USERS_OVERDUE_MS, USERS_OVERDUE_TRIPS) * MS_US;
+    if (missing != NULL || s->are_users_overdue != was_overdue) {
         try_all_again(s);
     }
 }
@@ -72,7 +85,8 @@ void server_resume_ready(struct server *s)
         try_all_again(s);
     }
     if (s->awaits_users && acl_is_current(&s->acl, env_now_us(s->env))) {
-        s->awaits_users = false;
+        s->awaits_users = s->are_users_overdue = false;
+        s->users_awaited_us = 0;
         try_all_again(s);
         list_each(link, &s->active) {
             session_block_release(session_of_active(link));
@@ -184,6 +198,7 @@ void session_reset_deadline(struct session *session)
 {
     if (session->deadline.is_set) {
         session->deadline.is_set = session->deadline.has_passed = false;
+        session->deadline.doubts_login = false;
         session_wait_end(session, AWAIT_CLUSTER);
         env_timer_stop(session->server->env, &session->deadline.timer);
     }

@@ -19,6 +19,7 @@ session_lib = static_library(
         'monitor.c',
         'multi.c',
         'multi_queue.c',
+        'outage.c',
         'pause.c',
         'prepare.c',
         'pubsub.c',

@@ -118,8 +118,10 @@ struct server {
     bool awaits_links;   /* A command has waited for a majority of the nodes. */
     bool awaits_changes; /* A command has waited until the changes of all groups arrive. */
     bool awaits_users;   /* A command has waited until the node's copy of the users is current. */
-    const char *missing; /* see server_set_missing */
-    uint64_t popped_us;  /* when a blocking pop was last served; 0: never */
+    bool are_users_overdue;    /* That has lasted for too long for those who observe (ACL-7). */
+    uint64_t users_awaited_us; /* about when it began, or 0 */
+    const char *missing;       /* see server_set_missing */
+    uint64_t popped_us;        /* when a blocking pop was last served; 0: never */
     struct pop_crowd crowds[SERVER_CROWDS];
     uint64_t pause_until_us; /* end of CLIENT PAUSE, if is_pausing */
     struct env_timer pause_timer;

@@ -52,6 +52,7 @@ void session_deinit(struct session *session)
     session_prepare_deinit(session);
     mem_free(session->redirect.told);
     session_forget_password(session);
+    session_forget_login(session);
     session_block_deinit(session);
     session_relay_end(session);
     omap_remove(&s->by_id, id_key(&(struct id_key){0}, session->client.id));

@@ -45,8 +45,9 @@ struct session_request {
 struct session_deadline {
     struct env_timer timer;
     uint64_t set_us;
-    bool is_set;     /* always true during that wait */
-    bool has_passed; /* implies is_set, and that the session is not in that wait */
+    bool is_set;       /* always true during that wait */
+    bool has_passed;   /* implies is_set, and that the session is not in that wait */
+    bool doubts_login; /* The last known users have refused the password that waits (ACL-7). */
 };
 
 /* Invariant: without requests, all fields but the ticket and is_overrun are zero. */
@@ -104,6 +105,7 @@ struct session {
     struct relay *relay;             /* NULL unless the current command involves other nodes */
     struct session_block *block;     /* not NULL exactly during AWAIT_READ and AWAIT_KEY */
     struct password_check *password_check; /* NULL unless the next command needs scrypt */
+    struct provisional_login *provisional; /* not NULL with CLIENT_LOGIN_PROVISIONAL */
     /* Invariant: the first is not done, and the next four fields are sums over all of them. */
     struct list requests; /* struct session_request, in order of arrival */
     uint64_t request_count;

@@ -104,8 +104,15 @@ static enum status delete_identity(struct env *env, const char *dir, struct erro
 /* A mount point stays. So does a directory with data that was set aside, or an operator's files. */
 static void delete_rest(const char *dir)
 {
-    static const char *const own[] =
-        {"log", "store", "reserve", "reserve.last", "users", "node.new", LEAVING_FILE, "LOCK"};
+    static const char *const own[] = {"log",
+                                      "store",
+                                      "reserve",
+                                      "reserve.last",
+                                      "users",
+                                      "users.last",
+                                      "node.new",
+                                      LEAVING_FILE,
+                                      "LOCK"};
     for (size_t i = 0; i < COUNT_OF(own); i++) {
         char path[DISK_PATH_BYTES];
         disk_path(path, dir, own[i]);

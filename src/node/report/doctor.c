@@ -267,24 +267,32 @@ void node_report_health(void *owner, struct buf *out)
 
 /* ---- the reports of all nodes ---------------------------------------------------------------- */
 
-static bool may_run(const struct client *client, const struct bytes *args, size_t count)
+/* The last known users let a client see the checkup, but nothing that needs more (ACL-7). */
+static bool may_run(const struct node *node,
+                    const struct client *client,
+                    const struct bytes *args,
+                    size_t count)
 {
+    if (client->login < CLIENT_LOGIN_IMPLIED ||
+        !acl_is_current(&node->server.acl, env_now_us(node->env))) {
+        return false;
+    }
     struct bytes rights = buf_bytes(&client->user->rights);
     return command_may(rights, command_find(args, count), args, count).reason == DENIAL_NONE;
 }
 
-static bool may_see_hot_key(const struct client *client, struct bytes key)
+static bool may_see_hot_key(const struct node *node, const struct client *client, struct bytes key)
 {
     struct bytes list[] = {bytes_of_text("hotkeys")};
     struct bytes get[] = {bytes_of_text("get"), key};
-    return may_run(client, list, 1) && may_run(client, get, 2);
+    return may_run(node, client, list, 1) && may_run(node, client, get, 2);
 }
 
 /* The addresses of other clients, and what they were told, are not for every user. */
-static void hide_clients(const struct client *client, struct health *h)
+static void hide_clients(const struct node *node, const struct client *client, struct health *h)
 {
     struct bytes list[] = {bytes_of_text("client"), bytes_of_text("list")};
-    if (may_run(client, list, COUNT_OF(list))) {
+    if (may_run(node, client, list, COUNT_OF(list))) {
         return;
     }
     for (enum failure_cause cause = 0; cause < FAILURE_CAUSE_COUNT; cause++) {
@@ -302,11 +310,11 @@ static void take_checkup(const struct node *node,
     *out = (struct checkup){.map = node->cluster.map, .asker = node->cluster.identity.number};
     while (resp_value_read(&answers, &answer) == STATUS_OK) {
         struct health *h = checkup_add(out, answer.text);
-        if (h != NULL && !may_see_hot_key(call->client, h->hot_key)) {
+        if (h != NULL && !may_see_hot_key(node, call->client, h->hot_key)) {
             h->hot_key = (struct bytes){0};
         }
         if (h != NULL) {
-            hide_clients(call->client, h);
+            hide_clients(node, call->client, h);
         }
     }
     const struct health *own = out->nodes[out->asker].health;

@@ -313,7 +313,7 @@ def test_a_cluster_with_a_password_is_mended_and_then_lost() -> None:
     await_none(first, *login)
     second.kill()
     fourth.kill()
-    check_says(await_finding(first, "majority-lost", "broken", [], *login)["what"], "nodes: 2,4")
+    await_finding(first, "majority-lost", "broken", [2, 4], *login)
 
 
 @long("src/doctor/", "src/verbs/doctor.c")
@@ -353,8 +353,8 @@ def test_machines_with_wildcard_addresses_and_one_that_is_cut_off() -> None:
         await '"findings": *..,' ip netns exec m1 dougong doctor --json
         ip -n m3 route add blackhole 10.0.0.1
         ip -n m3 route add blackhole 10.0.0.2
-        await 'No node that was named reaches' dougong doctor --connect 10.0.0.3:7379
-        await 'Node 3 is down (10.0.0.3:7379: CLUSTERDOWN' dougong doctor --connect 10.0.0.1:7379
+        await 'No node that was named reaches' dougong doctor --connect 10.0.0.3:7379 --pass x
+        await 'link-down' dougong doctor --json --connect 10.0.0.1:7379
         await 'no verdict.*WRONGPASS' dougong doctor --connect 10.0.0.3:7379,10.0.0.1:7379 --pass x
     """
     done = isolated(script, machines_folder())

@@ -1,13 +1,15 @@
 #!/usr/bin/env python3
-"""An outage is named by the verbs, also with a password (ACL-7), and each event is logged once."""
+"""Verbs, metrics and console show an outage, also with users (ACL-7). Each event is logged once."""
 
-from concurrent.futures import ThreadPoolExecutor
+import json
+from pathlib import Path
 
 import helpers  # noqa: F401
 from certificates import tool
 from cluster import Cluster, as_dict
-from lib import BINARY, check, check_eq, long, run, wait_until
-from logins import ask, launch, ok, paused, settled, whole_log
+from lib import BINARY, ReplyError, check, check_eq, long, run, wait_until
+from logins import ask, check_error, launch, log_in, ok, paused, say, settled, whole_log
+from test_http import WITH_KEYS, WITHOUT_KEYS, Web, with_http
 
 WAIT_SECONDS = 30
 PATIENT = ["--request-timeout", "60000"]
@@ -21,19 +23,74 @@ def await_event(node, event):
     wait_until(lambda: lines(node, event), WAIT_SECONDS, f"node {node.number} logs {event}")
 
 
-def complaint_of(node, *words):
-    done = tool("env", "DOUGONG_AUTH=", BINARY, *words, "--connect", f"127.0.0.1:{node.port}")
-    check_eq((done.returncode, done.stdout), (1, ""), f"the result of {words}")
-    return done.stderr
-
-
 def check_named(node):
-    asked = ["status --pass secret", "nodes --pass secret", "nodes --pass wrong", "status"]
-    with ThreadPoolExecutor(len(asked)) as pool:
-        said, *others = pool.map(lambda words: complaint_of(node, *words.split()), asked)
-    check("does not reach a majority of group 0 (missing nodes: 2,3)" in said, said)
-    check("dougong local" not in said and "RESP3" not in said, said)
-    check_eq(others, [said] * len(others), "the other complaints")
+    def verb(*words):
+        return tool("env", "DOUGONG_AUTH=", BINARY, *words, "--connect", f"127.0.0.1:{node.port}")
+
+    said = verb("status", "--pass", "secret")
+    check("no majority in" in said.stdout, said)
+    findings = json.loads(verb("doctor", "--json", "--pass", "secret").stdout)["findings"]
+    check_eq(findings[0]["nodes"], [2, 3], f"the nodes of {findings[0]}")
+    check("NOAUTH" in verb("status").stderr, "a stranger is told to log in")
+    said = verb("nodes", "--pass", "wrong")
+    check("(missing nodes: 2,3)" in said.stderr and "password is wrong" in said.stderr, said)
+
+
+def check_only_observed(node):
+    web = Web(node.http)
+    for target in WITHOUT_KEYS:
+        web.expect(200, target, "default:secret")
+        for login in None, "default:leaked":
+            web.expect(401, target, login)
+    for target in WITH_KEYS:
+        web.expect(503, target, "default:secret")
+    web.expect(200, "/metrics", "scraper:word")
+    web.expect(403, "/api/nodes", "scraper:word")
+    with log_in(node, "secret") as exporter:
+        for line in "INFO all", "CONFIG GET *", "LATENCY LATEST", "SLOWLOG LEN":
+            check(not isinstance(say(exporter, line), ReplyError), f"{line} is refused")
+        check_error(say(exporter, "SLOWLOG GET"), "CLUSTERDOWN", "SLOWLOG GET")
+        check(b"hot:name" not in say(exporter, "DOUGONG HEALTH"), "the checkup names a key")
+
+
+def test_the_last_known_users_may_observe_also_after_a_restart():
+    cluster = Cluster(3, 1, PATIENT)
+    survivor, *others = cluster.nodes
+    with_http(survivor, *PATIENT, "--requirepass", "leaked")
+    launch(survivor)
+    await_event(survivor, "http_listening")
+    for target in WITHOUT_KEYS:
+        Web(survivor.http).expect(200, target, "default:leaked")
+    launch(*others)
+    copy = Path(survivor.data, "users.last")
+    wait_until(copy.exists, WAIT_SECONDS, "the password is stored")
+    with log_in(survivor, "leaked") as admin:
+        ok(admin, "CONFIG SET requirepass secret")
+        ok(admin, "ACL SETUSER scraper on >word +dougong|metrics")
+        admin.pipeline([("GET", "hot:name")] * 2000)
+        check(b"hot:name" in say(admin, "DOUGONG HEALTH"), "the checkup names no key")
+    for node in others:
+        node.kill()
+    await_event(survivor, "majority_lost")
+    wait_until(lambda: b"scraper" in copy.read_bytes(), WAIT_SECONDS, "the users are saved")
+    check_only_observed(survivor)
+
+    def restart():
+        survivor.kill()
+        starts = len(lines(survivor, "http_listening"))
+        launch(survivor)
+        wait_until(lambda: len(lines(survivor, "http_listening")) > starts, WAIT_SECONDS, "a start")
+
+    whole = copy.read_bytes()
+    copy.write_bytes(whole.replace(b"scraper", b"scrapes"))
+    restart()
+    Web(survivor.http).expect(401, "/metrics", "scrapes:word")
+    copy.write_bytes(whole)
+    restart()
+    check_only_observed(survivor)
+    with log_in(survivor, "secret") as early:
+        launch(*others)
+        check_eq(settled(early, "SET a b"), "OK", "a write after the outage")
 
 
 def test_an_outage_with_a_password():
@@ -46,7 +103,7 @@ def test_an_outage_with_a_password():
     check_named(survivor)
     elections = len(lines(survivor, "leader_elected group=0"))
     launch(killed, stopped)
-    check_eq(settled(survivor, "AUTH secret"), "OK", "a login afterwards")
+    check_eq(settled(log_in(survivor, "secret"), "SET a b"), "OK", "a write afterwards")
     for event in ("peer_regained node=2", "peer_regained node=3", "majority_regained"):
         await_event(survivor, event)
     events = [line.split(" peer=")[0] for line in lines(survivor, "peer_")]
@@ -62,7 +119,7 @@ def test_an_outage_with_a_password():
     check_eq([len(lines(stopped, e)) for e in ("stopping node=3", "stopped took")], [1, 1], "stop")
 
 
-@long("src/cluster/members/outages.c", "src/gateway/session/admission.c", "src/verbs/net/ask.c")
+@long("src/cluster/members/outages.c", "src/gateway/session/outage.c", "src/verbs/net/ask.c")
 def test_nodes_that_hang_and_a_survivor_that_restarts():
     cluster = Cluster(3, 16, PATIENT).start()
     survivor, *others = cluster.nodes

@@ -224,7 +224,7 @@ def test_a_node_without_a_majority_stops_serving() -> None:
                 sent = time.monotonic()
             check_error(reply, "CLUSTERDOWN", "ECHO")
             check(time.monotonic() - sent > 0.9 * TIMEOUT_SECONDS, "the command was not held")
-            check_error(ask(node, "AUTH app any"), "CLUSTERDOWN", "AUTH")
+            check_error(say(log_in(node, "app any"), "ECHO local"), "CLUSTERDOWN", "a new login")
             check_eq([say(client, line) for line in ("MULTI", "DISCARD")], ["OK"] * 2, "MULTI")
         check_eq(settled(client, "ECHO local"), b"local", "afterwards")
         cluster.wait_ready()
@@ -276,11 +276,10 @@ def test_restarts() -> None:
     first = cluster.nodes[0]
     launch(first)
     lines = [
-        "PING",
+        "ECHO local",
         "GET app:key",
-        "AUTH app secret",
         "AUTH default any",
-        "CONFIG GET dir",
+        "ACL LIST",
         "SHUTDOWN",
     ]
     clients = [first.client() for _ in lines]
@@ -307,7 +306,7 @@ def test_a_new_node_and_a_rebuilt_one() -> None:
     with paused(*cluster.living()):
         rebuilt.options += IMPATIENT
         launch(rebuilt)
-        check_error(ask(rebuilt, "CONFIG GET dir"), "CLUSTERDOWN", "a rebuilt node by itself")
+        check_error(ask(rebuilt, "ECHO local"), "CLUSTERDOWN", "a rebuilt node by itself")
     check_guards(rebuilt)
 
 

@@ -229,7 +229,7 @@ TEST(a_wait_grows_with_a_distance_that_is_learned_meanwhile)
 {
     start_as_ann("on nopass +@all");
     pass(&s, ACL_LEASE_MS);
-    CHECK_SAYS(&a, "PING\r\n", "");
+    CHECK_SAYS(&a, "ECHO a\r\n", "");
     s.below.env.base.round_trip_ms = 300;
     pass(&s, router_request_timeout_ms(s.server.router) - 1);
     CHECK_TEXT(heard(&a), "");
@@ -268,6 +268,114 @@ TEST(an_unsure_node_lets_strangers_only_look_at_it)
         CHECK_TEXT(heard(&a), NOAUTH);
         stop();
     }
+}
+
+/* ---- outages --------------------------------------------------------------------------------- */
+
+#define DOWN "-" SESSION_NO_MAJORITY " (missing nodes: 2,3)"
+#define OUTAGE_WAIT_MS 2000u
+
+static void miss_nodes_after(unsigned ms)
+{
+    pass(&s, ms);
+    server_set_missing(&s.server, "2,3");
+    settle(&s);
+}
+
+static void start_provisionally(const char *rules_of_ann)
+{
+    start();
+    install(OPEN, 1, rules_of_ann);
+    miss_nodes_after(ACL_LEASE_MS);
+    CHECK_SAYS(&a, "AUTH ann a\r\n", "");
+    hash();
+    CHECK_TEXT(heard(&a), OK);
+}
+
+TEST(the_last_known_users_let_a_client_only_observe)
+{
+    static const char *const lines[] = {
+        "GET a\r\n",
+        "SUBSCRIBE a\r\n",
+        "MONITOR\r\n",
+        "HOTKEYS\r\n",
+        "DOUGONG SLOWLOG\r\n",
+        "ACL LIST\r\n",
+        "CONFIG SET timeout 1\r\n",
+        "SHUTDOWN\r\n",
+    };
+    start_provisionally("on >a ~* &* +@all -ping");
+    CHECK_SAYS(&a, "SELECT 1\r\nCLIENT SETNAME x\r\n", OK OK);
+    CHECK_SAYS(&a,
+               "PING\r\n",
+               "-NOPERM this user has no permissions to run the 'ping' command\r\n");
+    CHECK_SAYS(&a, "SLOWLOG GET\r\n", DOWN SESSION_NO_USERS "\r\n");
+    for (size_t i = 0; i < COUNT_OF(lines); i++) {
+        CHECK_SAYS(&a, lines[i], "");
+        miss_nodes_after(OUTAGE_WAIT_MS);
+        CHECK_BEGINS(heard(&a), DOWN);
+    }
+    renew();
+    CHECK_SAYS(&a, "ACL WHOAMI\r\n", "$3\r\nann\r\n");
+    stop();
+}
+
+TEST(a_provisional_login_ends_with_its_password)
+{
+    static const char *const changes[] = {"on >b +@all", "off >a +@all", NULL};
+    for (size_t i = 0; i < COUNT_OF(changes); i++) {
+        start_provisionally("on >a +@all");
+        CHECK_SAYS(&a, "ECHO 1\r\nECHO 2\r\n", "");
+        install(OPEN, changes[i] != NULL, changes[i]);
+        fake_env_run_all(&s.below.env);
+        settle(&s);
+        CHECK_TEXT(heard(&a), "-NOAUTH the password of this connection is not valid any more\r\n");
+        CHECK(a.has_ended);
+        stop();
+    }
+}
+
+TEST(a_password_that_the_node_has_missed_is_not_called_wrong)
+{
+    start();
+    install(CLOSED, 1, "on >a");
+    miss_nodes_after(ACL_LEASE_MS);
+    CHECK_SAYS(&a, "PING\r\nAUTH ann b\r\n", NOAUTH);
+    hash();
+    miss_nodes_after(1);
+    CHECK(!fake_env_run(&s.below.env));
+    install(CLOSED, 1, "on >b");
+    hash();
+    CHECK_TEXT(heard(&a), OK);
+    stop();
+}
+
+TEST(observers_wait_only_once_if_no_node_is_missing)
+{
+    start_as_ann("on nopass +@all");
+    for (int outage = 0; outage < 2; outage++) {
+        pass(&s, ACL_LEASE_MS);
+        CHECK_SAYS(&a, "PING\r\n", "");
+        server_set_missing(&s.server, NULL);
+        pass(&s, 1200);
+        CHECK_TEXT(heard(&a), "");
+        server_set_missing(&s.server, NULL);
+        CHECK_SAYS(&a, "PING\r\n", "+PONG\r\n+PONG\r\n");
+        renew();
+        settle(&s);
+    }
+    stop();
+}
+
+TEST(a_node_that_has_only_heard_of_users_shows_nothing)
+{
+    start();
+    s.server.acl.state = ACL_GUARDED;
+    miss_nodes_after(1);
+    CHECK_SAYS(&a, "PING\r\n", "");
+    pass(&s, TIMEOUT_MS);
+    CHECK_BEGINS(heard(&a), DOWN);
+    stop();
 }
 
 /* ---- changes --------------------------------------------------------------------------------- */
