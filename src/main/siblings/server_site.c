@@ -129,10 +129,13 @@ static bool copy_posting(const struct posting *p, uint64_t ticket, struct buf *o
     return true;
 }
 
+/* A sibling that hangs delays only the first scrapes. */
 static bool waits_for(const struct server_site *s, const struct scrape *scrape, uint32_t index)
 {
-    return s->sibling->board->rows[index].state > SIBLING_STOPPING &&
-           ask_now_ms() < scrape->until_ms;
+    const struct board_row *row = &s->sibling->board->rows[index];
+    uint64_t now_ms = ask_now_ms();
+    return row->state > SIBLING_STOPPING && now_ms < scrape->until_ms &&
+           now_ms < row->ticked_ms + SCRAPE_WAIT_MS;
 }
 
 static void respond(const struct server_site *s, struct http_request *r, const struct buf *copies)
