@@ -98,6 +98,8 @@ spec:
             - --listen-cluster-clients=0.0.0.0:7479
             # - --listen-zookeeper=0.0.0.0:2181
             - --http=0.0.0.0:7879
+            # These are the names of the service. The pod's own need not be listed.
+            - --http-hosts=dougong,dougong.$(NAMESPACE),dougong.$(NAMESPACE).svc,dougong.$(NAMESPACE).svc.cluster.local
             - --insecure
           env:
             - name: POD

@@ -40,12 +40,12 @@ groups:
           description: Writes get OOM. Delete keys, raise the limit, or change its policy.
 
       - alert: DougongNodeDown
-        expr: up{job=~"dougong.*"} == 0 or dougong_sibling_up == 0
+        expr: up{job=~"dougong.*"} == 0 or dougong_sibling_up == 0 or dougong_cluster_formed == 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}{{ with $labels.sibling }} #{{ . }}{{ end }} gives no metrics."
-          description: Start the node, or take it out with `dougong remove`.
+          summary: "{{ $labels.instance }}{{ with $labels.sibling }} #{{ . }}{{ end }} is down or in no cluster."
+          description: Ask `dougong doctor`. Start the node, or take it out with `dougong remove`.
 
       - alert: DougongCopiesMissing
         expr: max by (job) (dougong_cluster_failures_tolerated and dougong_cluster_copies == 5) < 2

@@ -351,8 +351,8 @@ const struct option options_server_table[] = {
     {"--http-hosts", "NAME,NAME", OPTION_TEXT, offsetof(struct options, http_hosts),
      .topic = OPTION_TOPIC_MONITORING,
      .help = "names by which the HTTP port may be called, besides IP addresses, localhost,\n"
-             "--host and those of the certificate. `*.NAME` stands for all below NAME, and `*`\n"
-             "for any."},
+             "and the names of the node, its machine and its certificate. `*.NAME` stands for\n"
+             "all below NAME, and `*` for any."},
     {"--http-auth-clients", "WHEN", OPTION_TEXT, offsetof(struct options, http_auth_clients),
      .topic = OPTION_TOPIC_MONITORING,
      .help = "whether --tls-auth-clients holds at the HTTP port too, except for probes. With\n"

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <strings.h>
 
-#include "config/address.h"
 #include "tls/tls.h"
 
 static bool is_ip_address(const char *name)
@@ -16,6 +15,7 @@ static bool is_ip_address(const char *name)
 /* A star at the front of the pattern stands for any beginning. */
 static bool fits(const char *pattern, size_t size, const char *name)
 {
+    size -= size > 2 && pattern[size - 1] == '.' ? 1 : 0;
     if (pattern[0] == '*' && strlen(name) >= size) {
         return strncasecmp(pattern + 1, name + strlen(name) - size + 1, size - 1) == 0;
     }
@@ -35,15 +35,25 @@ static bool is_listed(const char *list, const char *name)
 }
 
 /* The port does not matter, because tunnels and proxies have their own. */
-bool hosts_admit(const struct hosts *hosts, const struct env_conn *conn, const char *header)
+bool hosts_read_name(const char *header, char out_name[ADDRESS_BYTES])
 {
     char address[ADDRESS_BYTES + 1];
-    char name[ADDRESS_BYTES] = "";
     bool has_port = address_host(bytes_of_text(header)).size > 0;
     (void)snprintf(address, sizeof address, "%s%s", header, has_port ? "" : ":80");
     struct bytes host = address_bare_host(bytes_of_text(address));
-    (void)bytes_copy(name, host);
-    return host.size > 0 && (is_ip_address(name) || strcasecmp(name, "localhost") == 0 ||
-                             strcasecmp(name, hosts->own) == 0 || is_listed(hosts->listed, name) ||
-                             tls_conn_is_own_host(conn, address));
+    out_name[bytes_copy(out_name, host).size] = '\0';
+    if (header[0] == '[') {
+        out_name[strcspn(out_name, "%")] = '\0'; /* A link-local address may name its interface. */
+    }
+    return out_name[0] != '\0';
+}
+
+bool hosts_admit(const struct hosts *hosts, const struct env_conn *conn, const char *header)
+{
+    char name[ADDRESS_BYTES];
+    char address[ADDRESS_BYTES];
+    return hosts_read_name(header, name) &&
+           (is_ip_address(name) || strcasecmp(name, "localhost") == 0 ||
+            is_listed(hosts->own, name) || is_listed(hosts->listed, name) ||
+            (address_join(bytes_of_text(name), 1, address) && tls_conn_is_own_host(conn, address)));
 }

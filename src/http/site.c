@@ -8,6 +8,7 @@
 #include "gateway/session/inquiry.h"
 #include "http/routes.h"
 #include "node/readiness.h"
+#include "node/report/metrics.h"
 #include "protocol/resp_json.h"
 #include "protocol/resp_reply.h"
 #include "tls/tls.h"
@@ -50,6 +51,26 @@ static struct site_siblings *siblings_of(const struct http_request *r)
 
 /* ---- replies --------------------------------------------------------------------------------- */
 
+static void send_asset(struct http_request *r)
+{
+    const struct console_asset *asset = console_asset_find(r->path);
+    if (asset != NULL) {
+        r->respond(r, asset->type, asset->content);
+    } else {
+        refuse(r, HTTP_NOT_FOUND, "there is no such page; try /, /metrics, /healthz or /readyz");
+    }
+}
+
+/* The console's files have no secrets, and the page explains why it gets no answers (HTTP-1). */
+static void answer_unavailable(struct http_request *r, struct bytes why)
+{
+    if (route_find(r->path) == NULL) {
+        send_asset(r);
+    } else {
+        r->refuse(r, HTTP_UNAVAILABLE, why);
+    }
+}
+
 /* A browser asks its user for credentials only after 401. */
 static void pass_error(struct http_request *r, const struct resp_value *error)
 {
@@ -59,10 +80,10 @@ static void pass_error(struct http_request *r, const struct resp_value *error)
         r->refuse(r, HTTP_UNAUTHORIZED, error->text);
     } else if (resp_value_has_code(error, "NOPERM")) {
         r->refuse(r, r->user != NULL ? HTTP_FORBIDDEN : HTTP_UNAUTHORIZED, error->text);
+    } else if (resp_value_has_code(error, "ERR")) {
+        r->refuse(r, HTTP_BAD_REQUEST, error->text);
     } else {
-        r->refuse(r,
-                  resp_value_has_code(error, "ERR") ? HTTP_BAD_REQUEST : HTTP_UNAVAILABLE,
-                  error->text);
+        answer_unavailable(r, error->text);
     }
 }
 
@@ -75,16 +96,6 @@ static void pass_as_json(struct http_request *r, struct bytes reply)
         refuse(r, HTTP_INTERNAL_ERROR, "the reply has no form in JSON");
     }
     buf_deinit(&json);
-}
-
-static void send_asset(struct http_request *r)
-{
-    const struct console_asset *asset = console_asset_find(r->path);
-    if (asset != NULL) {
-        r->respond(r, asset->type, asset->content);
-    } else {
-        refuse(r, HTTP_NOT_FOUND, "there is no such page; try /, /metrics, /healthz or /readyz");
-    }
 }
 
 static void on_reply(void *owner, struct bytes reply)
@@ -156,6 +167,34 @@ static void answer_probe(struct http_request *r, const char *objection)
     }
 }
 
+/* The text has none of the node's names, because a foreign page can read it. */
+static void refuse_host(struct http_request *r)
+{
+    char name[ADDRESS_BYTES];
+    struct buf why = buf_empty(BUF_UNBOUNDED);
+    buf_printf(&why,
+               "the Host header does not name this node; call the node by its IP address, or start "
+               "it with --http-hosts %s",
+               hosts_read_name(r->host, name) ? name : "NAME");
+    buf_append(&why, "", 1);
+    refuse(r, HTTP_MISDIRECTED, (const char *)why.data);
+    buf_deinit(&why);
+}
+
+/* A guest can check no login, so it tells no more than its probes do. */
+static void answer_as_guest(struct http_request *r)
+{
+    const struct route *route = route_find(r->path);
+    if (route != NULL && route->is_metrics) {
+        struct buf text = buf_empty(BUF_UNBOUNDED);
+        node_append_guest_metrics(&text);
+        r->respond(r, HTTP_TYPE_METRICS, buf_bytes(&text));
+        buf_deinit(&text);
+    } else {
+        answer_unavailable(r, bytes_of_text("the node is not in a cluster yet"));
+    }
+}
+
 static void handle(struct http_handler *handler, struct http_request *r)
 {
     const struct site *site = container_of(handler, struct site, handler);
@@ -171,11 +210,13 @@ static void handle(struct http_handler *handler, struct http_request *r)
     } else if (r->host == NULL) {
         refuse(r, HTTP_BAD_REQUEST, "the request has no Host header");
     } else if (!hosts_admit(&site->hosts, r->conn, r->host)) {
-        refuse(r, HTTP_MISDIRECTED, "the Host header does not name this node; see --http-hosts");
+        refuse_host(r);
     } else if (!site->waives_certificates && tls_conn_lacks_certificate(r->conn)) {
         refuse(r, HTTP_FORBIDDEN, "a client certificate is needed; see --http-auth-clients");
+    } else if (node_is_guest(site->node)) {
+        answer_as_guest(r);
     } else if (node_server(site->node) == NULL) {
-        refuse(r, HTTP_UNAVAILABLE, node_why_not_ready(site->node));
+        answer_unavailable(r, bytes_of_text(node_why_not_ready(site->node)));
     } else {
         inquire(site, r);
     }

@@ -4,6 +4,7 @@
 
 #include "adapters/mhd/mhd.h"
 #include "adapters/uv/uv_env.h"
+#include "main/own_names.h"
 #include "tls/tls.h"
 
 /* A browser opens six connections, and a probe and a scrape must fit beside them. */
@@ -30,11 +31,13 @@ enum status http_port_open(void *ctx, struct node *node, struct tls *tls, struct
                          STATUS_INVALID,
                          "--http: too few files may be open; raise `ulimit -n`");
     }
+    buf_init(&p->names, BUF_UNBOUNDED);
+    own_names_find(p->sibling != NULL ? &p->sibling->server : o, &p->names);
     p->site = (struct site){
         .handler = site_handler,
         .node = node,
         .address = o->http,
-        .hosts = {.own = o->host_name, .listed = o->http_hosts},
+        .hosts = {.own = (const char *)p->names.data, .listed = o->http_hosts},
         .waives_certificates =
             o->http_auth_clients != NULL && strcasecmp(o->http_auth_clients, "no") == 0,
     };
@@ -62,4 +65,5 @@ enum status http_port_open(void *ctx, struct node *node, struct tls *tls, struct
 void http_port_deinit(struct http_port *p)
 {
     mhd_destroy(p->mhd);
+    buf_deinit(&p->names);
 }

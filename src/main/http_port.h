@@ -14,6 +14,7 @@ struct http_port {
     /* private */
     struct server_site server;
     struct site site;
+    struct buf names;
     struct mhd *mhd;
 };
 

@@ -21,6 +21,7 @@ main_lib = static_library(
         'local.c',
         'loopback.c',
         'memory.c',
+        'own_names.c',
         'process.c',
         'rescue.c',
         'rescue_report.c',

@@ -17,9 +17,14 @@ static bool lacks_users(const struct node *node)
     return !acl_is_current(acl, now_us) && (known_us == 0 || now_us >= known_us + wait_us);
 }
 
+bool node_is_guest(const struct node *node)
+{
+    return node->cluster.state == NODE_STATE_JOINING;
+}
+
 const char *node_why_not_ready(const struct node *node)
 {
-    if (node->cluster.state == NODE_STATE_JOINING) {
+    if (node_is_guest(node)) {
         return "the node is joining";
     }
     if (node->cluster.state != NODE_STATE_RUNNING) {

@@ -2,6 +2,8 @@
 #ifndef NODE_READINESS_H
 #define NODE_READINESS_H
 
+#include <stdbool.h>
+
 struct cluster;
 struct node;
 struct server;
@@ -10,6 +12,8 @@ struct server;
 const char *node_why_not_ready(const struct node *node);
 /* Returns NULL if the node is ready and has caught up, so that a rolling restart may go on. */
 const char *node_why_not_started(struct node *node);
+/* Returns whether the node still waits to join or to found a cluster. */
+bool node_is_guest(const struct node *node);
 /* Returns NULL while the node joins or stops, and so is not ready. */
 struct server *node_server(struct node *node);
 struct cluster *node_cluster(struct node *node);

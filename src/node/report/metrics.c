@@ -25,6 +25,19 @@ void node_append_metrics(struct node *node, struct buf *text)
     exposition_deinit(&e);
 }
 
+void node_append_guest_metrics(struct buf *text)
+{
+    struct exposition e;
+    exposition_init(&e, text);
+    for (const struct figure *f = figures; f < figures + figure_count; f++) {
+        if (f->metric.name != NULL && strcmp(f->metric.name, "dougong_cluster_formed") == 0) {
+            exposition_begin(&e, &f->metric);
+            exposition_value(&e, 0);
+        }
+    }
+    exposition_deinit(&e);
+}
+
 void node_write_metrics(struct node *node, int resp, struct buf *reply)
 {
     struct buf text = buf_empty(LIMIT_VALUE_BYTES);

@@ -8,5 +8,7 @@ struct node;
 
 /* The node must have a server (node/readiness.h). */
 void node_append_metrics(struct node *node, struct buf *text);
+/* Says only that the node is in no cluster yet. */
+void node_append_guest_metrics(struct buf *text);
 
 #endif

@@ -195,6 +195,18 @@ def test_users_see_only_what_they_may():
     web.expect(200, "/api/hotkeys", "some:p")
 
 
+def test_the_port_answers_to_the_names_of_its_node():
+    names = ["--announce-host", "Pod-0.nodes.test", "--host", "box", "--http-hosts", "db.test."]
+    node = with_http(Server(), *names).start()
+    own = ["pod-0.NODES.test.:7879", "pod-0", "db.test", "[fe80::1%25lo]:1", socket.gethostname()]
+    for host in own:
+        Web(node.http).expect(200, "/metrics", Host=host)
+    for host in "pod-0.other.test", "x.pod-0.nodes.test", "nodes.test", "box.test", "box%.test":
+        said = Web(node.http).expect(421, "/metrics", Host=f"{host}:1")
+        check(f'--http-hosts {host}"' in said, said)
+    check_eq(node.stop(), 0, "the exit status")
+
+
 def test_foreign_hosts_and_bad_requests_are_refused():
     node = with_http(Server(), "--host", "box", "--http-hosts", "db.test,*.svc.test").start()
     before = sockets_of(node)
@@ -331,7 +343,9 @@ def test_readiness_follows_the_life_of_a_node():
     joiner.spawn()
     first.spawn()
     await_readiness(joiner, "joining")
-    Web(joiner.http).expect(503, "/metrics")
+    check("\ndougong_cluster_formed 0\n" in Web(joiner.http).expect(200, "/metrics"), "metrics")
+    Web(joiner.http).expect(200, "/")
+    Web(joiner.http).expect(503, "/api/status")
     check_eq(joiner.stop(), 0, "the exit status of a joiner")
     await_readiness(first, "not formed")
     second.spawn()
