@@ -4,6 +4,7 @@ console_page = custom_target(
         'page/console.css',
         'page/console.js',
         'page/dom.js',
+        'page/errors.js',
         'page/format.js',
         'page/history.js',
         'page/icon.svg',

@@ -68,6 +68,7 @@ export function patch(parent, children) {
 export const note = (text) => h("p", "note", text);
 
 /**
+ * A narrow panel shows each row as a block, so the cells carry their titles along.
  * @template Row
  * @param {Row[]} rows
  * @param {string} ifEmpty
@@ -78,7 +79,11 @@ export function table(rows, ifEmpty, columns) {
   const titles = columns.map(([title, style]) => h("th", { class: style, scope: "col" }, title));
   const lines = rows
     .slice(0, ROWS_MAX)
-    .map((row) => columns.map(([, style, cell]) => h("td", style, ...[cell(row)].flat())))
+    .map((row) =>
+      columns.map(([title, style, cell]) =>
+        h("td", { class: style, "data-title": title }, ...[cell(row)].flat()),
+      ),
+    )
     .map((cells) => h("tr", {}, ...cells));
   return h(
     "div",

@@ -27,22 +27,36 @@ function nameOf({ node, client, peer, zone, host }) {
   const own = vitals.get(node);
   const place = zone || (client.includes(host) ? "" : host);
   const facts = [place, own?.version, own && `up ${millis(own.uptime_ms)}`].filter(Boolean);
+  // A long name wraps best between its labels.
+  const name = (client || peer).split(/(?<=\.)(?=\D)/).flatMap((label) => [label, h("wbr", {})]);
   return h(
     "button",
     { type: "button", class: "node", "data-node": node, "aria-pressed": selected.node === node },
     chip(node),
-    h("span", {}, client || peer, h("small", {}, facts.join(" · "))),
+    h("span", {}, ...name, h("small", {}, facts.join(" · "))),
   );
 }
 
 /** @type {(member: Member) => Element[] | string} */
-function diskOf({ connected, disk_free_bytes: free, disk_total_bytes: total }) {
+function diskOf({ connected, disk_full, disk_free_bytes: free, disk_total_bytes: total }) {
   if (!connected || free === null || total === null) return bytes(null);
   return [
     h("span", {}, bytes(free)),
-    h("progress", { value: total - free, max: total, "aria-label": "Disk in use" }),
+    h("progress", {
+      class: disk_full ? "broken" : "",
+      value: free,
+      max: total,
+      "aria-label": "Disk free",
+    }),
   ];
 }
+
+/**
+ * Only leaders measure a lag, so 0 says nothing about a node that is down.
+ * @type {(member: Member) => string}
+ */
+const lagOf = ({ connected, lag_seconds: lag }) =>
+  millis(lag === null || (lag === 0 && !connected) ? null : 1e3 * lag);
 
 /** @type {(member: Member, name: "commands" | "cpu_us") => number} */
 function rateOf({ node }, name) {
@@ -56,11 +70,11 @@ export function nodesView(members) {
     .sort((a, b) => Number(a.connected) - Number(b.connected));
   return [
     table(rows, "This node has not joined a cluster yet.", [
-      ["Node", "", nameOf],
+      ["Node", "text", nameOf],
       ["State", "", stateOf],
       ["Leads", "number", (m) => `${m.leads} of ${m.replicas}`],
       ["Distance", "number", (m) => micros(1e3 * (m.round_trip_ms ?? Number.NaN))],
-      ["Lag", "number", (m) => millis(1e3 * (m.lag_seconds ?? Number.NaN))],
+      ["Lag", "number", lagOf],
       ["Cmd/s", "number", (m) => count(rateOf(m, "commands"))],
       ["Clients", "number", (m) => count(vitals.get(m.node)?.clients)],
       ["CPU", "number", (m) => percent((100 * rateOf(m, "cpu_us")) / 1e6)],

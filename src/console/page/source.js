@@ -1,6 +1,9 @@
 // Polls the node. Each source has at most one request under way, and fails by itself.
 
-const TIMEOUT_MS = 30_000;
+import { codeOf, explain } from "./errors.js";
+
+/** Giving up closes the connection, and the next one leads past a sibling that hangs. */
+const TIMEOUT_PER_OVERDUE = 4;
 /** Each refusal is an entry in the ACL LOG, and rights seldom change. */
 const REFUSED_PAUSE_MS = 60_000;
 
@@ -11,7 +14,9 @@ export class Source extends EventTarget {
    * @type {T | undefined}
    */
   data;
+  /** The last error as a sentence, or empty. */
   error = "";
+  errorCode = "";
   /** The node cannot be reached, or its answer is overdue. */
   isSilent = false;
   heardMs = 0;
@@ -50,10 +55,13 @@ export class Source extends EventTarget {
   async #fetch(path) {
     // The page's own address may hold a user and a password, which fetch() refuses.
     const url = new URL(`api/${path}`, location.origin + location.pathname);
-    const response = await fetch(url, { signal: AbortSignal.timeout(TIMEOUT_MS) });
+    const signal = AbortSignal.timeout(TIMEOUT_PER_OVERDUE * this.overdueMs);
+    const response = await fetch(url, { signal });
     const body = await response.json();
     this.data = response.ok ? body : undefined;
-    this.error = response.ok ? "" : (body.error ?? `HTTP status ${response.status}`);
+    const error = response.ok ? "" : String(body.error ?? `the status is ${response.status}`);
+    this.error = error && explain(error);
+    this.errorCode = codeOf(error);
     this.heardMs = Date.now();
     return response.status;
   }

@@ -30,11 +30,12 @@ export function movesView(moves) {
   const rows = [...moves].sort((a, b) => (b.percent ?? -1) - (a.percent ?? -1));
   return [
     table(rows, "No copy is moving.", [
-      [`${moves.length} to go`, "", (m) => `${m.action} group ${m.group}`],
+      ["Move", "", (m) => `${m.action} group ${m.group}`],
       ["Node", "", (m) => chip(m.node)],
       ["Progress", "", progressOf],
       ["Reason", "text muted", (m) => m.reason],
     ]),
+    moves.length > 0 && h("small", "footnote", `${moves.length} to go`),
     h(
       "p",
       "splits",
@@ -141,7 +142,7 @@ export const transactionsView = (transactions) => [
     [...transactions].sort((a, b) => b.age_ms - a.age_ms),
     "None is open.",
     [
-      ["Id", "", (t) => code(t.id)],
+      ["Id", "text", (t) => code(t.id)],
       ["Role", "", (t) => t.role],
       ["State", "", (t) => t.state],
       ["Groups", "text", (t) => h("span", "clamped", t.participants.join(", "))],

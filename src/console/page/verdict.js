@@ -13,10 +13,21 @@ const ICONS = {
 };
 
 /**
+ * A browser would break a line behind the dashes of an option.
+ * @type {(text: string) => (Element | string)[]}
+ */
+const wholeOptions = (text) =>
+  text.split(/(--[a-z-]{1,30})/).map((part, i) => (i % 2 ? h("span", "option", part) : part));
+
+/**
  * The doctor puts commands between backticks. A finding's `what` is exempt, as it may name a key.
  * @type {(text: string) => (Element | string)[]}
  */
-const prose = (text) => text.split("`").map((part, i) => (i % 2 ? h("code", {}, part) : part));
+const prose = (text) =>
+  text
+    .split("`")
+    .map(wholeOptions)
+    .flatMap((parts, i) => (i % 2 ? [h("code", {}, ...parts)] : parts));
 
 /** @type {(finding: Finding) => Element} */
 function finding({ severity, what, why, mend }) {
@@ -41,14 +52,20 @@ function banner(tone, title, summary, findings = []) {
 }
 
 export function verdictView() {
-  const { data, error, isSilent, heardMs } = sources.doctor;
+  const { data, error, errorCode, isSilent, heardMs } = sources.doctor;
   if (isSilent) {
     const since = heardMs > 0 ? `Its last answer came at ${time(heardMs)}. ` : "";
     const advice = "Open the console of another node, or run `dougong doctor`.";
     return banner("broken", "This node does not answer", since + advice);
   }
-  if (error.startsWith("CLUSTERDOWN")) {
-    return banner("broken", TITLES.broken, `${error}. Run \`dougong doctor\` to learn more.`);
+  if (errorCode === "CLUSTERDOWN") {
+    const cause = "This node reaches no majority, and has no copy of the users to check a login. ";
+    const advice = "Start the missing nodes, or open the console of another node.";
+    return banner("broken", TITLES.broken, cause + advice);
+  }
+  if (error && !errorCode) {
+    const advice = " Run `dougong doctor` to learn what it waits for.";
+    return banner("warning", "This node does not serve", error + advice);
   }
   if (!data) return banner("unknown", "No verdict", error || "Asking the nodes…");
   return banner(data.verdict, TITLES[data.verdict], data.summary, data.findings);

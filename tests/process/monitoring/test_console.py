@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """The console in a real browser, and the commands that exist for it."""
 
+import base64
+import json
 import signal
 import time
 
@@ -30,6 +32,11 @@ COUNT_OPEN_REQUESTS = """{
         }
     };
 }"""
+LAYOUT_FAULTS = """[
+    ...[...document.querySelectorAll("html, .panel, .scroll, .verdict, td")]
+        .filter((e) => e.scrollWidth > e.clientWidth + 1),
+    ...[...document.querySelectorAll(".badge, .chip")].filter((e) => e.offsetHeight > 30),
+].map((e) => e.textContent.slice(0, 40))"""
 SET_HIDDEN = """{
     Object.defineProperty(document, "hidden", { value: %s, configurable: true });
     document.dispatchEvent(new Event("visibilitychange"));
@@ -87,12 +94,29 @@ def check_markup_stays_text(page: Page, node: Member) -> None:
     check_eq(page.count("#locks button:focus"), 1, "the focus after some polls")
 
 
+def check_layout(page: Page) -> None:
+    for width in 320, 390, 500, 768, 1060, 1280:
+        page.do("setViewportSize", {"width": width, "height": 800})
+        check_eq(page.do("evaluate", LAYOUT_FAULTS), [], f"what is cut or broken at {width} px")
+
+
+def check_disk_bar(page: Page, node: Member) -> None:
+    """The node's own figures are replaced, because a disk may be just half full."""
+    row = {**node.about(node), "disk_free_bytes": 1, "disk_total_bytes": 4}
+    bar = f"nodesView([{json.dumps(row)}])[0].querySelector('progress').position"
+    script = f"import('./nodes.js').then(({{ nodesView }}) => {bar})"
+    check_eq(page.do("evaluate", script), 0.25, "the bar of free space")
+
+
 def test_names_stay_text_and_a_killed_node_shows() -> None:
-    cluster = Members(3)
+    cluster = Members(3, more=["--requirepass", "secret"])
     first, second, third = cluster.nodes
     second.options += ["--zone", "<img>"]
+    first.options += ["--zone", "z" * 60]
     with Page() as page:
         url = start_with_console(cluster)
+        login = base64.b64encode(b"default:secret").decode()
+        page.do("setExtraHTTPHeaders", {"Authorization": f"Basic {login}"})
         open_with_stopped_clock(page, url)
         check_markup_stays_text(page, second)
         check_eq([r for r in page.do("requests") if not r.startswith(url)], [], "other hosts")
@@ -104,6 +128,16 @@ def test_names_stay_text_and_a_killed_node_shows() -> None:
         check_says(page.text("#nodes tr:has(.broken)"), third.address(), "down")
         check_says(page.text(".verdict:not(.healthy)").lower(), "node 3")
         check(page.count(".arc.broken") > 0, "the ring shows no missing copy")
+        check_layout(page)
+        check_disk_bar(page, first)
+
+        second.kill()
+        first.wait_said("majority_lost")
+        pass_time(page, 5500)
+        check_says(page.text(".verdict.broken li"), "majority")
+        check_eq(page.count("#nodes .badge.broken"), 2, "nodes that are down")
+        check_says(page.text("#locks"), "part of the cluster is down")
+        check("CLUSTERDOWN" not in page.text(".panel"), "a panel shows the code of an error")
 
         first.kill()
         pass_time(page, 1000)
@@ -174,7 +208,7 @@ def test_panels_fail_one_by_one_and_recover() -> None:
         page.do("goto", url.replace("//", "//viewer:word@"))
         page.wait_for("#verdict .healthy")
         for panel in ("#locks", "#hotkeys", "#slowlog"):
-            page.wait_for(panel, "NOPERM")
+            page.wait_for(panel, "This user")
 
         killed = time.monotonic()
         third.kill()
