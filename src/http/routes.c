@@ -11,7 +11,7 @@ static const struct route routes[] = {
     {"/api/groups", .words = {"DOUGONG", "GROUPS"}},
     {"/api/moves", .words = {"DOUGONG", "MOVES"}},
     {"/api/transactions", .words = {"DOUGONG", "TRANSACTIONS"}},
-    {"/api/doctor", .words = {"DOUGONG", "DOCTOR"}},
+    {"/api/doctor", .words = {"DOUGONG", "DOCTOR"}, .is_doctor = true},
     {"/api/events", .words = {"DOUGONG", "EVENTS"}},
     {"/api/hotkeys", .words = {"HOTKEYS"}, .shows_keys = true},
     {"/api/slowlog", .words = {"DOUGONG", "SLOWLOG"}, .shows_keys = true},

@@ -12,6 +12,7 @@ struct route {
     const char *parameter;              /* If the query has it, its value is the last argument. */
     const char *keyword; /* It precedes that value. Without one, the parameter is required. */
     bool is_metrics;     /* Any other reply becomes JSON. */
+    bool is_doctor;      /* A guest answers it too. */
     bool shows_keys;     /* The reply names keys, whatever the user's rights to them. */
 };
 

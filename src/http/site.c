@@ -181,18 +181,21 @@ static void refuse_host(struct http_request *r)
     buf_deinit(&why);
 }
 
-/* A guest can check no login, so it tells no more than its probes do. */
-static void answer_as_guest(struct http_request *r)
+/* A guest can check no login, so it tells only what it waits for, as on its other ports. */
+static void answer_as_guest(struct node *node, struct http_request *r)
 {
     const struct route *route = route_find(r->path);
+    struct buf text = buf_empty(BUF_UNBOUNDED);
     if (route != NULL && route->is_metrics) {
-        struct buf text = buf_empty(BUF_UNBOUNDED);
         node_append_guest_metrics(&text);
         r->respond(r, HTTP_TYPE_METRICS, buf_bytes(&text));
-        buf_deinit(&text);
+    } else if (route != NULL && route->is_doctor) {
+        node_write_guest_diagnosis(node, &text);
+        pass_as_json(r, buf_bytes(&text));
     } else {
         answer_unavailable(r, bytes_of_text("the node is not in a cluster yet"));
     }
+    buf_deinit(&text);
 }
 
 static void handle(struct http_handler *handler, struct http_request *r)
@@ -214,7 +217,7 @@ static void handle(struct http_handler *handler, struct http_request *r)
     } else if (!site->waives_certificates && tls_conn_lacks_certificate(r->conn)) {
         refuse(r, HTTP_FORBIDDEN, "a client certificate is needed; see --http-auth-clients");
     } else if (node_is_guest(site->node)) {
-        answer_as_guest(r);
+        answer_as_guest(site->node, r);
     } else if (node_server(site->node) == NULL) {
         answer_unavailable(r, bytes_of_text(node_why_not_ready(site->node)));
     } else {

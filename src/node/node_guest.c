@@ -2,7 +2,9 @@
  * A guest that has to wait opens its plain and its TLS port, and tells whoever calls what it waits
  * for. With closed ports, clients and the doctor could not tell it from a node that is down.
  */
+#include "doctor/diagnosis.h"
 #include "node/node_internal.h"
+#include "node/readiness.h"
 #include "protocol/error_texts.h"
 #include "protocol/resp_writer.h"
 
@@ -25,6 +27,23 @@ static void write_refusal(void *owner, struct buf *reply)
                           ERROR_NOT_FORMED "all founders are new, and %s",
                           c->options.awaits_init ? "wait for `dougong init`" : "begin in seconds");
     }
+}
+
+void node_write_guest_diagnosis(struct node *node, struct buf *reply)
+{
+    struct buf refusal = buf_empty(BUF_UNBOUNDED);
+    struct diagnosis d;
+    write_refusal(&node->cluster, &refusal);
+    refusal.data[refusal.size - strlen("\r\n")] = '\0';
+    const char *text = (const char *)refusal.data + 1;
+    if (node->cluster.joining.founder_number == 0) {
+        diagnosis_init_not_joined(&d, text + strlen(ERROR_NOT_JOINED));
+    } else {
+        diagnosis_init_not_formed(&d, text + strlen(ERROR_NOT_FORMED));
+    }
+    diagnosis_write(&d, 3, reply);
+    diagnosis_deinit(&d);
+    buf_deinit(&refusal);
 }
 
 static void open_ports(struct env_timer *timer)

@@ -4,6 +4,7 @@
 
 #include <stdbool.h>
 
+struct buf;
 struct cluster;
 struct node;
 struct server;
@@ -14,6 +15,8 @@ const char *node_why_not_ready(const struct node *node);
 const char *node_why_not_started(struct node *node);
 /* Returns whether the node still waits to join or to found a cluster. */
 bool node_is_guest(const struct node *node);
+/* Writes what such a node waits for, as the reply to DOUGONG DOCTOR in RESP3. */
+void node_write_guest_diagnosis(struct node *node, struct buf *reply);
 /* Returns NULL while the node joins or stops, and so is not ready. */
 struct server *node_server(struct node *node);
 struct cluster *node_cluster(struct node *node);

@@ -63,10 +63,6 @@ export function verdictView() {
     const advice = "Start the missing nodes, or open the console of another node.";
     return banner("broken", TITLES.broken, cause + advice);
   }
-  if (error && !errorCode) {
-    const advice = " Run `dougong doctor` to learn what it waits for.";
-    return banner("warning", "This node does not serve", error + advice);
-  }
   if (!data) return banner("unknown", "No verdict", error || "Asking the nodes…");
   return banner(data.verdict, TITLES[data.verdict], data.summary, data.findings);
 }

@@ -345,6 +345,7 @@ def test_readiness_follows_the_life_of_a_node():
     await_readiness(joiner, "joining")
     check("\ndougong_cluster_formed 0\n" in Web(joiner.http).expect(200, "/metrics"), "metrics")
     Web(joiner.http).expect(200, "/")
+    check("not-joined" in Web(joiner.http).expect(200, "/api/doctor"), "the verdict")
     Web(joiner.http).expect(503, "/api/status")
     check_eq(joiner.stop(), 0, "the exit status of a joiner")
     await_readiness(first, "not formed")
