@@ -109,6 +109,7 @@ struct sim_env_options {
     bool has_large_values;
     bool has_zookeeper;
     bool has_cluster_port;
+    bool has_sentinel;
     int64_t wall_offset_ms;
     const char *cluster; /* peer addresses of all machines; NULL for a single node */
     uint32_t groups;
@@ -214,6 +215,7 @@ struct sim_env {
     struct env_listener *tls_listener;  /* takes those connections of clients that use TLS */
     const char *zookeeper_addresses[2]; /* NULL-terminated */
     const char *cluster_addresses[2];   /* likewise */
+    const char *sentinel_addresses[2];
     char seed_texts[SIM_NODES_MAX][SIM_ADDRESS_BYTES];
     unsigned moves;            /* how often its addresses have changed */
     struct store_engine *rows; /* the running node's store, without the faults */

@@ -59,6 +59,7 @@ struct node_options sim_env_node_options(struct sim_env *e)
         .listen = e->addresses[SIM_PORT_CLIENT],
         .listen_cluster = o->has_cluster_port ? e->cluster_addresses : NULL,
         .listen_zookeeper = o->has_zookeeper && !e->is_older ? e->zookeeper_addresses : NULL,
+        .listen_sentinel = o->has_sentinel ? e->sentinel_addresses : NULL,
         .config.log_segment_bytes = o->log_segment_bytes,
         .config.log_segments = o->log_segments,
         .store_write_back_rows = o->store_write_back_rows,

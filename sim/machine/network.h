@@ -33,6 +33,7 @@ enum sim_port {
     SIM_PORT_PEER,      /* "n1:17379" */
     SIM_PORT_ZOOKEEPER, /* "n1:2181" */
     SIM_PORT_CLUSTER,   /* "n1:7479" */
+    SIM_PORT_SENTINEL,  /* "n1:26379" */
     SIM_PORT_COUNT,
 };
 

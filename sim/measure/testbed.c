@@ -99,6 +99,7 @@ void testbed_add_machine(struct testbed *t)
         .deliveries_max = UINT32_MAX,
         .older_level = UINT_MAX,
         .has_zookeeper = o->has_zookeeper,
+        .has_sentinel = o->has_sentinel,
         .cluster = is_founder ? t->founders : NULL,
         .groups = is_founder ? o->groups : 0,
         .copies = o->copies,

@@ -25,6 +25,7 @@ struct testbed_options {
     uint64_t cache_memory;
     uint64_t turn_us;
     bool has_zookeeper;
+    bool has_sentinel;
 };
 
 struct testbed {

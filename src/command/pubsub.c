@@ -99,12 +99,14 @@ static const struct command pubsub_subcommands[] = {
 const struct command command_table_pubsub[] = {
     {
         SUBSCRIBE("subscribe", "2.0.0"),
+        .is_of_sentinel = true,
         .syntax = "channel ...",
         .complexity = "O(N) where N is the number of channels to subscribe to.",
         .summary = "Listen for messages published to the given channels",
     },
     {
         SUBSCRIBE("psubscribe", "2.0.0"),
+        .is_of_sentinel = true,
         .syntax = "pattern ...",
         .form = TOPIC_PATTERN,
         .complexity = "O(N) where N is the number of patterns the client is already "
@@ -120,12 +122,14 @@ const struct command command_table_pubsub[] = {
     },
     {
         UNSUBSCRIBE("unsubscribe", "2.0.0"),
+        .is_of_sentinel = true,
         .syntax = "[channel ...]",
         .complexity = "O(N) where N is the number of clients already subscribed to a channel.",
         .summary = "Stop listening for messages posted to the given channels",
     },
     {
         UNSUBSCRIBE("punsubscribe", "2.0.0"),
+        .is_of_sentinel = true,
         .syntax = "[pattern ...]",
         .form = TOPIC_PATTERN,
         .complexity = "O(N+M) where N is the number of patterns the client is already "

@@ -387,6 +387,7 @@ static enum status check_local_ports(const struct options_local *o, struct error
         {"--port", o->port + ADDRESS_PEER_PORT_DISTANCE},
         {"--cluster-clients-port", o->cluster_clients_port},
         {"--zookeeper-port", o->zookeeper_port},
+        {"--sentinel-port", o->sentinel_port},
     };
     for (size_t i = 0; i < COUNT_OF(ranges); i++) {
         uint32_t port = ranges[i].first;

@@ -78,6 +78,8 @@ struct options {
     struct address_list listen_cluster_tls;
     struct address_list listen_zookeeper;
     struct address_list listen_zookeeper_tls;
+    struct address_list listen_sentinel;
+    struct address_list listen_sentinel_tls;
     const char *host;    /* --host as given, or NULL */
     const char *split;   /* "on", "off", or NULL if not given */
     uint32_t io_threads; /* including the loop; 0 if not given */
@@ -99,6 +101,8 @@ struct options {
     const char *requirepass_file;  /* NULL if not given */
     /* This is empty if there is none. The caller fills it in from requirepass_file. */
     char requirepass[LIMIT_PASSWORD_BYTES + 1];
+    const char *sentinel_requirepass_file; /* These two are the same for the Sentinel port. */
+    char sentinel_requirepass[LIMIT_PASSWORD_BYTES + 1];
     /*
      * This node's peer address is given by --peer or derived from --listen. It is empty if none
      * can be derived, and neither `cluster` nor `join` needs one.
@@ -128,6 +132,7 @@ struct options_local {
     uint32_t port;                 /* first node's client port; the others count up from it */
     uint32_t http_port;            /* likewise; 0 for none, or OPTIONS_PORT_NOT_GIVEN */
     uint32_t cluster_clients_port; /* likewise; 0 for none */
+    uint32_t sentinel_port;        /* likewise */
     uint32_t zookeeper_port;       /* likewise */
     bool has_zookeeper;
     const char *copies; /* NULL if not given */

@@ -70,14 +70,39 @@ static enum status settle_pair(const struct options *o,
     return STATUS_OK;
 }
 
+/* The announced port follows an address that --port 0 turns into one with TLS. */
+static void settle_announced(struct options *o,
+                             const struct address_list *with_tls,
+                             enum endpoint plain,
+                             enum endpoint tls)
+{
+    uint32_t *ports = o->node.announce_ports;
+    if (o->node.is_plain_closed && with_tls->count == 0 && ports[tls] == 0) {
+        ports[tls] = ports[plain];
+    }
+}
+
+static enum status settle_sentinel(struct options *o, struct error *error)
+{
+    bool has_text = o->sentinel_requirepass[0] != '\0';
+    bool has_file = o->sentinel_requirepass_file != NULL;
+    if (has_text && has_file) {
+        return options_refuse(
+            error,
+            "give --sentinel-requirepass or --sentinel-requirepass-file, not both");
+    }
+    if ((has_text || has_file) && o->listen_sentinel.count + o->listen_sentinel_tls.count == 0) {
+        return options_refuse(error,
+                              "--sentinel-requirepass%s protects nothing without --listen-sentinel",
+                              has_file ? "-file" : "");
+    }
+    settle_announced(o, &o->listen_sentinel_tls, ENDPOINT_SENTINEL, ENDPOINT_SENTINEL_TLS);
+    return settle_pair(o, "--listen-sentinel", &o->listen_sentinel, &o->listen_sentinel_tls, error);
+}
+
 static enum status settle_further_ports(struct options *o, struct error *error)
 {
-    if (o->node.is_plain_closed && o->listen_cluster_tls.count == 0) {
-        uint32_t *port = &o->node.announce_ports[ENDPOINT_CLUSTER_TLS];
-        if (*port == 0) {
-            *port = o->node.announce_ports[ENDPOINT_CLUSTER];
-        }
-    }
+    settle_announced(o, &o->listen_cluster_tls, ENDPOINT_CLUSTER, ENDPOINT_CLUSTER_TLS);
     enum status s = settle_pair(o,
                                 "--listen-cluster-clients",
                                 &o->listen_cluster,
@@ -145,6 +170,7 @@ enum status options_settle_ports(struct options *o, struct error *error)
                               o->node.zookeeper_timeout_max_ms);
     }
     enum status s = settle_further_ports(o, error);
+    s = s == STATUS_OK ? settle_sentinel(o, error) : s;
     return s == STATUS_OK ? check_tls(o, error) : s;
 }
 
@@ -172,7 +198,8 @@ static int count_uses(const struct options *o, const char *address)
     return (!o->node.is_plain_closed && is_listed(&o->listen, address)) +
            is_listed(&o->listen_tls, address) + is_listed(&o->listen_cluster, address) +
            is_listed(&o->listen_cluster_tls, address) + is_listed(&o->listen_zookeeper, address) +
-           is_listed(&o->listen_zookeeper_tls, address) +
+           is_listed(&o->listen_zookeeper_tls, address) + is_listed(&o->listen_sentinel, address) +
+           is_listed(&o->listen_sentinel_tls, address) +
            (o->listen_peers.count > 0 ? is_listed(&o->listen_peers, address) : is_peer);
 }
 
@@ -266,7 +293,8 @@ static enum status check_list(const struct options *o,
                                   list->text[i]);
         }
     }
-    bool is_plain = list == &o->listen_cluster || list == &o->listen_zookeeper;
+    bool is_plain =
+        list == &o->listen_cluster || list == &o->listen_zookeeper || list == &o->listen_sentinel;
     return check_guards(o, option, find_exposed(list), is_plain, error);
 }
 
@@ -288,6 +316,17 @@ static enum status check_zookeeper(const struct options *o, struct error *error)
     return s;
 }
 
+/*
+ * This port tells only addresses, so it needs no password of its own. It does need TLS, because
+ * clients take the cluster's password to whatever address they are told.
+ */
+static enum status check_sentinel(const struct options *o, struct error *error)
+{
+    const char *with_tls = o->node.is_plain_closed ? "--listen-sentinel" : "--listen-sentinel-tls";
+    enum status s = check_list(o, "--listen-sentinel", &o->listen_sentinel, error);
+    return s == STATUS_OK ? check_list(o, with_tls, &o->listen_sentinel_tls, error) : s;
+}
+
 enum status options_check_exposure(const struct options *o, struct error *error)
 {
     if (is_listed(&o->listen_tls, o->peer_listen)) {
@@ -303,6 +342,7 @@ enum status options_check_exposure(const struct options *o, struct error *error)
     s = s == STATUS_OK ? check_list(o, "--listen-cluster-clients", &o->listen_cluster, error) : s;
     s = s == STATUS_OK ? check_list(o, with_tls, &o->listen_cluster_tls, error) : s;
     s = s == STATUS_OK ? check_zookeeper(o, error) : s;
+    s = s == STATUS_OK ? check_sentinel(o, error) : s;
     s = s == STATUS_OK ? check_list(o, "--listen-peers", &o->listen_peers, error) : s;
     return s == STATUS_OK ? check_guards(o, "--peer", peer, false, error) : s;
 }

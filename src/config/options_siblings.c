@@ -25,8 +25,8 @@ bool options_is_shared_port(const struct options *o, uint16_t port)
 {
     return (!o->node.is_plain_closed && has_port(&o->listen, port)) ||
            has_port(&o->listen_tls, port) || has_port(&o->listen_zookeeper, port) ||
-           has_port(&o->listen_zookeeper_tls, port) ||
-           (o->http != NULL && port_of(o->http) == port);
+           has_port(&o->listen_zookeeper_tls, port) || has_port(&o->listen_sentinel, port) ||
+           has_port(&o->listen_sentinel_tls, port) || (o->http != NULL && port_of(o->http) == port);
 }
 
 /* ---- checking -------------------------------------------------------------------------------- */

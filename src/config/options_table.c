@@ -127,6 +127,38 @@ const struct option options_server_table[] = {
      .topic = OPTION_TOPIC_PLACEMENT,
      .help = "hold copies for reads, but never vote or lead, so that no write waits for this\n"
              "node. A node that has votes gives them up once enough others can vote."},
+    {"--listen-sentinel", "HOST:PORT", OPTION_ADDRESSES, offsetof(struct options, listen_sentinel),
+     .topic = OPTION_TOPIC_CLIENTS,
+     .help = "address that is only a Sentinel, and reaches no data. Give up to 16. With\n"
+             "--port 0 it speaks TLS, or is closed if --listen-sentinel-tls is given."},
+    {"--listen-sentinel-tls", "HOST:PORT", OPTION_ADDRESSES,
+     offsetof(struct options, listen_sentinel_tls),
+     .topic = OPTION_TOPIC_CLIENTS,
+     .help = "address that is only a Sentinel, for clients that use TLS. It needs --tls-port."},
+    {"--announce-sentinel-port", "PORT", OPTION_NUMBER,
+     offsetof(struct options, node.announce_ports[ENDPOINT_SENTINEL]), .min = 1, .max = UINT16_MAX,
+     .topic = OPTION_TOPIC_CLIENTS,
+     .help = "the port that clients are told instead of that of --listen-sentinel"},
+    {"--announce-sentinel-tls-port", "PORT", OPTION_NUMBER,
+     offsetof(struct options, node.announce_ports[ENDPOINT_SENTINEL_TLS]),
+     .min = 1, .max = UINT16_MAX,
+     .topic = OPTION_TOPIC_CLIENTS,
+     .help = "the port that clients are told instead of that of --listen-sentinel-tls"},
+    {"--sentinel-requirepass", "PASSWORD", OPTION_SECRET,
+     offsetof(struct options, sentinel_requirepass),
+     .topic = OPTION_TOPIC_CLIENTS,
+     .help = "the password of the Sentinel port. Give all nodes the same. Default: none, even\n"
+             "if the cluster has one."},
+    {"--sentinel-requirepass-file", "FILE", OPTION_TEXT,
+     offsetof(struct options, sentinel_requirepass_file),
+     .topic = OPTION_TOPIC_CLIENTS,
+     .help = "reads the password of the Sentinel port from the first line of a file."},
+    {"--sentinel-maxclients", "N", OPTION_NUMBER,
+     offsetof(struct options, node.sentinel_max_clients),
+     .min = 1, .max = LIMIT_CONNECTIONS, .fallback = "4096",
+     .topic = OPTION_TOPIC_CLIENTS,
+     .help = "the most connections to a node's Sentinel port, which --maxclients does not\n"
+             "count. They get at most a quarter of the open files"},
     {"--sentinel-masters", "NAME,...", OPTION_TEXT, offsetof(struct options, node.sentinel_masters),
      .topic = OPTION_TOPIC_CLIENTS,
      .help = "the names that SENTINEL MASTERS lists, in which redis-py looks for its own. Other\n"
@@ -401,6 +433,10 @@ const struct option options_local_table[] = {
      offsetof(struct options_local, cluster_clients_port),
      .max = UINT16_MAX - OPTIONS_INITIAL_MEMBERS_MAX,
      .help = "port of node 1 for clients in Cluster mode; node 2 has the next, and so on.\n"
+             "Default: none"},
+    {"--sentinel-port", "PORT", OPTION_NUMBER, offsetof(struct options_local, sentinel_port),
+     .max = UINT16_MAX - OPTIONS_INITIAL_MEMBERS_MAX,
+     .help = "port of node 1 that is only a Sentinel; node 2 has the next, and so on.\n"
              "Default: none"},
     {"--zookeeper", NULL, OPTION_FLAG, offsetof(struct options_local, has_zookeeper),
      .help = "also serves ZooKeeper's clients, from port 2181 on, and prints the connect\n"

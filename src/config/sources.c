@@ -394,7 +394,7 @@ static bool enter_variable(struct sources *s, const char *entry, struct directiv
     s->at = (struct origin){.source = SOURCE_VARIABLE,
                             .name = sources_keep(s, "%.*s", (int)strcspn(entry, "="), entry)};
     /* An empty variable counts as unset, but a secret that got lost must not open the node. */
-    return out->word_count > 0 || strstr(out->name, "requirepass") == out->name;
+    return out->word_count > 0 || strstr(out->name, "requirepass") != NULL;
 }
 
 /*
@@ -495,6 +495,12 @@ static void settle(struct sources *s)
     }
     if (give_way(s, "requirepass-file", "requirepass")) {
         o->requirepass_file = NULL;
+    }
+    if (give_way(s, "sentinel-requirepass", "sentinel-requirepass-file")) {
+        explicit_bzero(o->sentinel_requirepass, sizeof o->sentinel_requirepass);
+    }
+    if (give_way(s, "sentinel-requirepass-file", "sentinel-requirepass")) {
+        o->sentinel_requirepass_file = NULL;
     }
     /* A closed plain port stays closed (CONFIG-1). */
     if (o->port != 0 && !s->is_bound && give_way(s, "port", "listen")) {

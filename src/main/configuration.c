@@ -207,6 +207,12 @@ bool configuration_load(struct configuration *c, int arg_count, char **args)
     if (s == STATUS_OK && o->requirepass_file != NULL) {
         s = password_read("--requirepass-file", o->requirepass_file, o->requirepass, &error);
     }
+    if (s == STATUS_OK && o->sentinel_requirepass_file != NULL) {
+        s = password_read("--sentinel-requirepass-file",
+                          o->sentinel_requirepass_file,
+                          o->sentinel_requirepass,
+                          &error);
+    }
     if (s != STATUS_OK) {
         sources_locate(c->sources, &error);
         say(true, error.text);
@@ -295,6 +301,8 @@ static enum status check_addresses(const struct options *o, struct error *error)
                        : s;
     s = s == STATUS_OK ? check_list("--listen-zookeeper", &o->listen_zookeeper, error) : s;
     s = s == STATUS_OK ? check_list("--listen-zookeeper-tls", &o->listen_zookeeper_tls, error) : s;
+    s = s == STATUS_OK ? check_list("--listen-sentinel", &o->listen_sentinel, error) : s;
+    s = s == STATUS_OK ? check_list("--listen-sentinel-tls", &o->listen_sentinel_tls, error) : s;
     return s == STATUS_OK ? check_address("--http", o->http, true, error) : s;
 }
 

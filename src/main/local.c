@@ -51,7 +51,7 @@
 #define KILL_LIMIT_MS 5000u
 #define STOP_POLL_MS 100u
 #define LAST_LINE_BYTES 1024
-#define ARGV_WORDS 24 /* a node's program name, verb and options */
+#define ARGV_WORDS 26 /* a node's program name, verb and options */
 
 struct local_node {
     uint32_t number;
@@ -62,6 +62,7 @@ struct local_node {
     char http[ADDRESS_BYTES];            /* empty if there is none */
     char cluster_clients[ADDRESS_BYTES]; /* likewise */
     char zookeeper[ADDRESS_BYTES];       /* likewise, and also on IPv6 */
+    char sentinel[ADDRESS_BYTES];        /* likewise */
     char data[PATH_BYTES];
     char log[PATH_BYTES];
 };
@@ -153,6 +154,9 @@ static _Noreturn void become_node(const struct local *l, const struct local_node
     if (n->zookeeper[0] != '\0') {
         add_option(&argv, "--listen-zookeeper", n->zookeeper);
     }
+    if (n->sentinel[0] != '\0') {
+        add_option(&argv, "--listen-sentinel", n->sentinel);
+    }
     int null = open("/dev/null", O_RDONLY | O_CLOEXEC);
     int log = open(n->log, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, LOG_MODE);
     if (null < 0 || log < 0 || dup2(null, STDIN_FILENO) < 0 || dup2(log, STDERR_FILENO) < 0 ||
@@ -195,7 +199,8 @@ static bool is_port_of_cluster(const struct local *l, uint32_t port)
     const struct options_local *o = &l->options;
     return is_in_range(l, o->port, port) ||
            is_in_range(l, o->port + ADDRESS_PEER_PORT_DISTANCE, port) ||
-           is_in_range(l, o->cluster_clients_port, port) || is_in_range(l, o->zookeeper_port, port);
+           is_in_range(l, o->cluster_clients_port, port) ||
+           is_in_range(l, o->zookeeper_port, port) || is_in_range(l, o->sentinel_port, port);
 }
 
 /* Whoever gives --port has other things running, so no further fixed ports are taken unasked. */
@@ -230,6 +235,9 @@ static bool start_node(struct local *l, struct local_node *n)
     choose_listen(n, l->options.port, n->listen);
     if (l->options.zookeeper_port != 0) {
         choose_listen(n, l->options.zookeeper_port, n->zookeeper);
+    }
+    if (l->options.sentinel_port != 0) {
+        choose_listen(n, l->options.sentinel_port, n->sentinel);
     }
     choose_http(l, n);
     pid_t pid = children_fork(&l->children, n->number - 1);
@@ -324,6 +332,16 @@ static void print_consoles(const struct local *l)
     (void)fputs(has_any ? "\n" : "", stdout);
 }
 
+static void print_addresses(const struct local *l, const char *title, uint32_t first_port)
+{
+    for (uint32_t i = 0; i < l->options.nodes && first_port != 0; i++) {
+        (void)printf("%s" HOST ":%" PRIu32 "%s",
+                     i == 0 ? title : "",
+                     first_port + i,
+                     i + 1 < l->options.nodes ? "," : "\n");
+    }
+}
+
 static void print_nodes(const struct local *l)
 {
     (void)printf("node  clients                peers                  data, log lines\n");
@@ -341,12 +359,8 @@ static void print_nodes(const struct local *l)
         (void)printf("Cluster mode: redis-cli -c -p %" PRIu32 "\n",
                      l->options.cluster_clients_port);
     }
-    for (uint32_t i = 0; i < l->options.nodes && l->options.zookeeper_port != 0; i++) {
-        (void)printf("%s" HOST ":%" PRIu32 "%s",
-                     i == 0 ? "ZooKeeper: " : "",
-                     l->options.zookeeper_port + i,
-                     i + 1 < l->options.nodes ? "," : "\n");
-    }
+    print_addresses(l, "Sentinels: ", l->options.sentinel_port);
+    print_addresses(l, "ZooKeeper: ", l->options.zookeeper_port);
     (void)printf("Ctrl-C stops %s\n", l->options.nodes > 1 ? "all" : "it");
 }
 
@@ -604,13 +618,13 @@ static bool make_dir(const char *path)
     return problem == 0;
 }
 
-/* A real ZooKeeper may listen there, and the connect string would then lead to two trees. */
-static bool are_zookeeper_ports_free(const struct local *l)
+/* A real ZooKeeper or Sentinel may listen there, and the addresses would lead to two stores. */
+static bool are_ports_free(const struct local *l, const char *option, uint32_t first_port)
 {
-    for (uint32_t i = 0; i < l->options.nodes && l->options.zookeeper_port != 0; i++) {
-        uint32_t port = l->options.zookeeper_port + i;
+    for (uint32_t i = 0; i < l->options.nodes && first_port != 0; i++) {
+        uint32_t port = first_port + i;
         if (!l->nodes[i].is_foreign && loopback_reserve((uint16_t)port) == 0) {
-            usage_error("port %" PRIu32 " is not free; take others with --zookeeper-port", port);
+            usage_error("port %" PRIu32 " is not free; take others with %s", port, option);
             return false;
         }
     }
@@ -624,7 +638,8 @@ static int run_cluster(struct local *l)
         usage_error("%s: all its nodes run already", l->options.data);
         return EXIT_FAILURE;
     }
-    if (!are_zookeeper_ports_free(l)) {
+    if (!are_ports_free(l, "--zookeeper-port", l->options.zookeeper_port) ||
+        !are_ports_free(l, "--sentinel-port", l->options.sentinel_port)) {
         return EXIT_FAILURE;
     }
     if (start_nodes(l)) {

@@ -20,6 +20,7 @@
 #include "main/siblings/supervisor.h"
 #include "node/node.h"
 #include "node/readiness.h"
+#include "node/sentinel/sentinel.h"
 #include "node/version.h"
 #include "store/engine.h"
 #include "verbs/exit.h"
@@ -119,6 +120,8 @@ struct addresses {
     const char *listen_cluster_tls[LIMIT_LISTEN_ADDRESSES + 1];
     const char *listen_zookeeper[LIMIT_LISTEN_ADDRESSES + 1];
     const char *listen_zookeeper_tls[LIMIT_LISTEN_ADDRESSES + 1];
+    const char *listen_sentinel[LIMIT_LISTEN_ADDRESSES + 1];
+    const char *listen_sentinel_tls[LIMIT_LISTEN_ADDRESSES + 1];
     const char *listen_peers[LIMIT_LISTEN_ADDRESSES + 1];
     const char *join[LIMIT_LISTEN_ADDRESSES + 1];
 };
@@ -150,6 +153,9 @@ static struct node_options node_options_of(const struct configuration *c, struct
         .listen_zookeeper = point_at(&options->listen_zookeeper, lists->listen_zookeeper),
         .listen_zookeeper_tls =
             point_at(&options->listen_zookeeper_tls, lists->listen_zookeeper_tls),
+        .listen_sentinel = point_at(&options->listen_sentinel, lists->listen_sentinel),
+        .listen_sentinel_tls = point_at(&options->listen_sentinel_tls, lists->listen_sentinel_tls),
+        .sentinel_requirepass = options->sentinel_requirepass,
         .listen_peers = point_at(&options->listen_peers, lists->listen_peers),
         .tls = &options->tls,
         .tls_reader = &tls_reader,
@@ -184,6 +190,29 @@ static struct uv_env *create_env(const struct sibling *sibling)
     return env;
 }
 
+/* Sets files aside for the store and the Sentinel port. Returns false after saying why it cannot.
+ */
+static bool keep_files(struct uv_env *env, const struct options *o, struct node_options *out)
+{
+    out->store_files = uv_env_keep_files(env, STORE_FILES_MIN, STORE_FILES_MAX);
+    if (out->store_files == 0) {
+        usage_error("too few files may be open; raise `ulimit -n` to %u or more",
+                    UV_FILE_RESERVE + 2 * STORE_FILES_MIN);
+        return false;
+    }
+    unsigned addresses = o->listen_sentinel.count + o->listen_sentinel_tls.count;
+    if (addresses == 0) {
+        return true;
+    }
+    unsigned least = addresses * (1 + SENTINEL_SPARE_FILES);
+    unsigned most = addresses * (o->node.sentinel_max_clients + SENTINEL_SPARE_FILES);
+    out->sentinel_files = uv_env_keep_files(env, least, most) / addresses;
+    if (out->sentinel_files == 0) {
+        usage_error("--listen-sentinel: too few files may be open; raise `ulimit -n`");
+    }
+    return out->sentinel_files > 0;
+}
+
 static int run_node(struct configuration *c, struct sibling *sibling, bool *out_starts_over)
 {
     const struct options *options = &c->options;
@@ -191,10 +220,7 @@ static int run_node(struct configuration *c, struct sibling *sibling, bool *out_
     struct node_options node_options = node_options_of(c, &lists);
     struct program program = {.env = create_env(sibling), .sibling = sibling, .tick.cb = tick};
     uv_env_set_log_level(program.env, c->log_level);
-    node_options.store_files = uv_env_keep_files(program.env, STORE_FILES_MIN, STORE_FILES_MAX);
-    if (node_options.store_files == 0) {
-        usage_error("too few files may be open; raise `ulimit -n` to %u or more",
-                    UV_FILE_RESERVE + 2 * STORE_FILES_MIN);
+    if (!keep_files(program.env, options, &node_options)) {
         uv_env_destroy(program.env);
         return EXIT_FAILURE;
     }
@@ -263,7 +289,9 @@ static enum status try_listening(const struct options *options,
                                           &options->listen_cluster,
                                           &options->listen_cluster_tls,
                                           &options->listen_zookeeper,
-                                          &options->listen_zookeeper_tls};
+                                          &options->listen_zookeeper_tls,
+                                          &options->listen_sentinel,
+                                          &options->listen_sentinel_tls};
     for (size_t k = options->node.is_plain_closed ? 1 : 0; k < COUNT_OF(lists); k++) {
         for (uint32_t i = 0; i < lists[k]->count && s == STATUS_OK; i++) {
             s = env_listen(uv_env_port(env), lists[k]->text[i], &listener, error);

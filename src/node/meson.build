@@ -37,6 +37,8 @@ node_lib = static_library(
         'report/readings.c',
         'report/series.c',
         'sentinel/choice.c',
+        'sentinel/port.c',
+        'sentinel/port_commands.c',
         'sentinel/replies.c',
         'sentinel/sentinel.c',
     ),

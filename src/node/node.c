@@ -527,6 +527,19 @@ static enum status start_server(struct node *node, struct error *error)
     return front_start(&node->front, &node->server, &ports, error);
 }
 
+static enum status open_sentinel_port(struct node *node, struct error *error)
+{
+    struct sentinel_port_options options = {
+        .listen = node->options.listen_sentinel,
+        .listen_tls = node->options.listen_sentinel_tls,
+        .tls = node->tls,
+        .password = node->options.sentinel_requirepass,
+        .max_clients = node->options.config.sentinel_max_clients,
+        .files = node->options.sentinel_files,
+    };
+    return sentinel_open_port(node->sentinel, &options, error);
+}
+
 enum status node_replay(struct node *node, struct error *error)
 {
     enum status s = node_open_store(node, error);
@@ -558,6 +571,7 @@ static enum status open_all(struct node *node, struct error *error)
     node_locks_create(node);
     node_notify_create(node);
     s = start_server(node, error);
+    s = s == STATUS_OK ? open_sentinel_port(node, error) : s;
     return s == STATUS_OK && node->cluster.state != NODE_STATE_JOINING ? start_peers(node, error)
                                                                        : s;
 }

@@ -59,6 +59,7 @@ static void close_all(struct node *node)
     recency_stop(node->recency);
     router_stop(node->router);
     front_close_all(&node->front);
+    sentinel_close_port(node->sentinel);
     peers_close(node->peers, on_peers_closed, node);
     log_close(&node->log, on_log_closed);
 }

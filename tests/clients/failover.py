@@ -38,6 +38,9 @@ class Site(Members):
             node.client_port = free_port() if has_tls else node.port
             option = "--listen-cluster-clients" + ("-tls" if has_tls else "")
             node.options += [option, f"{HOST}:{node.cluster_port}"]
+            node.sentinel_port = free_port()
+            option = "--listen-sentinel" + ("-tls" if has_tls else "")
+            node.options += [option, f"{HOST}:{node.sentinel_port}"]
             node.options += ["--http", f"{HOST}:{node.http_port}"]
             if has_tls:
                 node.options += ["--tls-port", str(node.client_port), *node_files()]
@@ -63,6 +66,7 @@ class Site(Members):
             "host": HOST,
             "ports": [node.client_port for node in self.nodes],
             "clusterPorts": [node.cluster_port for node in self.nodes],
+            "sentinelPorts": [node.sentinel_port for node in self.nodes],
             "balancerPort": self.balancer.port,
             "password": self.password,
             "tls": {k: path(name) for k, name in files.items()} if self.has_tls else None,

@@ -25,15 +25,15 @@ async function ofNodeRedis(client) {
   return (key, member) => client.sAdd(key, member);
 }
 
-function nodeRedisSentinel(RESP) {
+function nodeRedisSentinel(RESP, ports = settings.ports, login = { password }) {
   const socket = { reconnectStrategy: false, socketTimeout: 3000, tls: Boolean(tls), ...tls };
   const options = { password, pingInterval: 1000, socket };
   return createSentinel({
     RESP,
     name: "anything",
-    sentinelRootNodes: nodesAt(settings.ports),
+    sentinelRootNodes: nodesAt(ports),
     nodeClientOptions: options,
-    sentinelClientOptions: options,
+    sentinelClientOptions: { ...options, password: login.password },
   });
 }
 
@@ -59,27 +59,29 @@ function renewedCluster() {
   };
 }
 
+const ioredisSentinel = (ports, sentinelPassword) =>
+  new Redis({
+    name: "whatever",
+    sentinels: nodesAt(ports),
+    password,
+    sentinelPassword,
+    socketTimeout: 3000,
+    sentinelCommandTimeout: 1000,
+    tls,
+    sentinelTLS: tls,
+    enableTLSForSentinelMode: Boolean(tls),
+  });
+
 const CLIENTS = {
-  "ioredis/sentinel": () =>
-    ofIoredis(
-      new Redis({
-        name: "whatever",
-        sentinels: nodesAt(settings.ports),
-        password,
-        sentinelPassword: password,
-        socketTimeout: 3000,
-        sentinelCommandTimeout: 1000,
-        tls,
-        sentinelTLS: tls,
-        enableTLSForSentinelMode: Boolean(tls),
-      }),
-    ),
+  "ioredis/sentinel": () => ofIoredis(ioredisSentinel(settings.ports, password)),
+  "ioredis/sentinel-port": () => ofIoredis(ioredisSentinel(settings.sentinelPorts)),
   "ioredis/cluster": () =>
     ofIoredis(
       new Redis.Cluster(nodesAt(settings.clusterPorts), { redisOptions: { password, tls } }),
     ),
   "node-redis/sentinel": () => ofNodeRedis(nodeRedisSentinel(2)),
   "node-redis/sentinel-resp3": () => ofNodeRedis(nodeRedisSentinel(3)),
+  "node-redis/sentinel-port": () => ofNodeRedis(nodeRedisSentinel(3, settings.sentinelPorts, {})),
   "node-redis/cluster": renewedCluster,
   "node-redis6/cluster": () =>
     ofNodeRedis(

@@ -24,6 +24,12 @@ def sentinel(**more):
     return sentinels.master_for("mymaster", socket_timeout=3, **LOGIN, **more).sadd
 
 
+def sentinel_port():
+    nodes = [(HOST, port) for port in SETTINGS["sentinelPorts"]]
+    sentinels = redis.Sentinel(nodes, sentinel_kwargs={**FOR_SENTINELS, "password": None})
+    return sentinels.master_for("mymaster", socket_timeout=3, **LOGIN).sadd
+
+
 def cluster():
     login = {**LOGIN, "socket_timeout": 3}
     if redis.VERSION >= (5,):
@@ -87,6 +93,7 @@ def celery():
 CLIENTS = {
     "sentinel": sentinel,
     "sentinel-resp3": lambda: sentinel(protocol=3),
+    "sentinel-port": sentinel_port,
     "cluster": cluster,
     "haproxy": haproxy,
     "django": django,

@@ -16,8 +16,8 @@ LATER_PYTHON = ("env", f"PYTHONPATH={LATER_PACKAGES}", *PYTHON)
 NODE = ("node", "failover_writer.js")
 RUBY = ("ruby", "failover_writer.rb")
 USUAL = {
-    PYTHON: ["redis-py/sentinel", "redis-py/cluster", "redis-py/haproxy"],
-    NODE: ["ioredis/sentinel", "ioredis/cluster", "node-redis/sentinel"],
+    PYTHON: ["redis-py/sentinel", "redis-py/sentinel-port", "redis-py/cluster", "redis-py/haproxy"],
+    NODE: ["ioredis/sentinel", "ioredis/sentinel-port", "ioredis/cluster", "node-redis/sentinel"],
 }
 USUAL[NODE].append(
     "node-redis6/cluster" if node_version() >= NODE_OF_REDIS_6 else "node-redis/cluster"
@@ -37,7 +37,14 @@ def test_sixteen_groups_without_a_password() -> None:
 def test_one_group_with_more_clients() -> None:
     programs = {
         PYTHON: [*USUAL[PYTHON], "redis-py/django", "redis-py/celery"],
-        NODE: sorted({*USUAL[NODE], "node-redis/sentinel-resp3", "node-redis/cluster"}),
+        NODE: sorted(
+            {
+                *USUAL[NODE],
+                "node-redis/sentinel-resp3",
+                "node-redis/sentinel-port",
+                "node-redis/cluster",
+            }
+        ),
         RUBY: ["sidekiq"],
     }
     if LATER_PACKAGES.is_dir():

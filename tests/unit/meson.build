@@ -273,6 +273,7 @@ unit_tests = {
         'pipeline',
         'replication',
         'round_trips',
+        'sentinel',
         'far_reads',
         'script_chains',
         'sockets',

@@ -111,6 +111,7 @@ static const struct command client_subcommands[] = {
     },
     {
         .name = "getname",
+        .is_of_sentinel = true,
         CLIENT_COMMAND(0),
         .handler = client_getname_run,
         .arity = 2,
@@ -129,6 +130,7 @@ static const struct command client_subcommands[] = {
     },
     {
         HELP_COMMAND(help_lines),
+        .is_of_sentinel = true,
         .container = "client",
         .section = SECTION_CONNECTION,
         .since = "5.0.0",
@@ -137,6 +139,7 @@ static const struct command client_subcommands[] = {
     {
         .name = "id",
         .outage = OUTAGE_OBSERVES,
+        .is_of_sentinel = true,
         CLIENT_COMMAND(0),
         .handler = client_id_run,
         .arity = 2,
@@ -146,6 +149,7 @@ static const struct command client_subcommands[] = {
     },
     {
         .name = "info",
+        .is_of_sentinel = true,
         CLIENT_COMMAND(0),
         .handler = client_info_run,
         .arity = 2,
@@ -171,6 +175,7 @@ static const struct command client_subcommands[] = {
     {
         .name = "list",
         .outage = OUTAGE_FAILS,
+        .is_of_sentinel = true,
         .audit = AUDIT_NEVER,
         CLIENT_COMMAND(COMMAND_ADMIN),
         .handler = client_list_run,
@@ -246,6 +251,7 @@ static const struct command client_subcommands[] = {
     {
         .name = "setname",
         .outage = OUTAGE_OBSERVES,
+        .is_of_sentinel = true,
         CLIENT_COMMAND(0),
         .handler = client_setname_run,
         .arity = 3,
@@ -310,6 +316,7 @@ static const struct command client_subcommands[] = {
     {
         .name = "setinfo",
         .outage = OUTAGE_OBSERVES,
+        .is_of_sentinel = true,
         .ignores_pause = true,
         CLIENT_COMMAND(0),
         .handler = client_setinfo_run,
@@ -326,6 +333,7 @@ static const struct command client_subcommands[] = {
 const struct command command_table_client[] = {
     {
         .name = "client",
+        .is_of_sentinel = true,
         .role = ROLE_OF_CLIENTS,
         CONTAINER_COMMAND(client_subcommands),
         .section = SECTION_CONNECTION,

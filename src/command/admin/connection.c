@@ -22,6 +22,7 @@ const struct command command_table_connection[] = {
     {
         .name = "ping",
         .outage = OUTAGE_OBSERVES,
+        .is_of_sentinel = true,
         .serves_subscribers = true,
         .runs_on_any_node = true,
         .handler = ping_run,
@@ -49,6 +50,7 @@ const struct command command_table_connection[] = {
     {
         .name = "hello",
         .outage = OUTAGE_OBSERVES,
+        .is_of_sentinel = true,
         .ignores_pause = true,
         .secrets = SECRETS_LOGIN_OPTION,
         .handler = hello_run,
@@ -63,6 +65,7 @@ const struct command command_table_connection[] = {
     {
         .name = "auth",
         .outage = OUTAGE_OBSERVES,
+        .is_of_sentinel = true,
         .ignores_pause = true,
         .secrets = SECRETS_LOGIN,
         .handler = auth_run,
@@ -102,6 +105,7 @@ const struct command command_table_connection[] = {
     },
     {
         .name = "quit",
+        .is_of_sentinel = true,
         .sets_context = true,
         .serves_subscribers = true,
         .handler = quit_run,
@@ -200,13 +204,17 @@ static void hello_reply(struct command_call *call)
 {
     struct buf *out = call->reply;
     uint8_t resp = call->client->resp;
-    resp_write_map(out, resp, 7);
+    resp_write_map(out, resp, call->client->is_at_sentinel ? 6 : 7);
     resp_field_text(out, "server", "redis");
     resp_field_text(out, "version", redis_version(command_is_held_back(call->server)).text);
     resp_field_integer(out, "proto", resp);
     resp_field_integer(out, "id", (int64_t)call->client->id);
-    resp_field_text(out, "mode", call->client->topology != NULL ? "cluster" : "standalone");
-    resp_field_text(out, "role", "master");
+    if (call->client->is_at_sentinel) {
+        resp_field_text(out, "mode", "sentinel");
+    } else {
+        resp_field_text(out, "mode", call->client->topology != NULL ? "cluster" : "standalone");
+        resp_field_text(out, "role", "master");
+    }
     resp_write_bulk_text(out, "modules");
     resp_write_array(out, 0);
 }

@@ -25,7 +25,7 @@ static enum command_result list_run(struct command_call *call);
         .name = (name_), .container = "command", .handler = (run), .arity = (arity_),              \
         .flags = COMMAND_STALE_OK, .section = SECTION_SERVER, .since = (since_),                   \
         .complexity = (complexity_), .summary = (summary_), .also_in = CATEGORY_CONNECTION,        \
-        .outage = OUTAGE_OBSERVES, .tips = __VA_ARGS__,                                            \
+        .outage = OUTAGE_OBSERVES, .is_of_sentinel = true, .tips = __VA_ARGS__,                    \
     }
 
 #define TIP_ORDER "nondeterministic_output_order"
@@ -84,6 +84,7 @@ static const struct command command_subcommands[] = {
         .form = GETKEYS_WITH_FLAGS),
     {
         HELP_COMMAND(help_lines),
+        .is_of_sentinel = true,
         .container = "command",
         .section = SECTION_SERVER,
         .since = "5.0.0",
@@ -114,6 +115,7 @@ const struct command command_table_introspect[] = {
     {
         .name = "command",
         .outage = OUTAGE_OBSERVES,
+        .is_of_sentinel = true,
         .handler = command_run,
         .arity = -1,
         .flags = COMMAND_STALE_OK,
@@ -130,25 +132,20 @@ const struct command command_table_introspect[] = {
 
 /* ---- names ----------------------------------------------------------------------------------- */
 
-/* COMMAND hides refused commands. */
-static bool is_shown(const struct command *c)
-{
-    return (c->flags & COMMAND_REFUSED) == 0;
-}
-
 /* Returns the first visible subcommand at or after s, or NULL. */
-static const struct command *shown_from(const struct command *s)
+static const struct command *shown_from(const struct command_call *call, const struct command *s)
 {
-    while (s != NULL && s->name != NULL && !is_shown(s)) {
+    while (s != NULL && s->name != NULL && port_command(port_mode_of(call), s) != s) {
         s++;
     }
     return s != NULL && s->name != NULL ? s : NULL;
 }
 
-static size_t subcommand_count(const struct command *c)
+static size_t subcommand_count(const struct command_call *call, const struct command *c)
 {
     size_t count = 0;
-    for (const struct command *s = shown_from(c->subcommands); s != NULL; s = shown_from(s + 1)) {
+    for (const struct command *s = shown_from(call, c->subcommands); s != NULL;
+         s = shown_from(call, s + 1)) {
         count++;
     }
     return count;
@@ -358,14 +355,15 @@ static void write_facts(struct command_call *call, const struct command *c)
 static void write_command(void *ctx, const struct command *c)
 {
     struct command_call *call = ctx;
-    size_t count = subcommand_count(c);
+    size_t count = subcommand_count(call, c);
     write_facts(call, c);
     if (count == 0) {
         resp_write_set(call->reply, call->resp, 0);
         return;
     }
     resp_write_array(call->reply, count);
-    for (const struct command *s = shown_from(c->subcommands); s != NULL; s = shown_from(s + 1)) {
+    for (const struct command *s = shown_from(call, c->subcommands); s != NULL;
+         s = shown_from(call, s + 1)) {
         write_facts(call, s);
         resp_write_set(call->reply, call->resp, 0);
     }
@@ -431,7 +429,7 @@ static void write_doc_fields(struct command_call *call, const struct command *c)
     struct buf *out = call->reply;
     size_t fields = (c->complexity != NULL ? 4u : 3u) + (c->syntax != NULL ? 1 : 0);
     resp_write_bulk_text(out, command_name(c).text);
-    resp_write_map(out, call->resp, fields + (subcommand_count(c) > 0 ? 1 : 0));
+    resp_write_map(out, call->resp, fields + (subcommand_count(call, c) > 0 ? 1 : 0));
     write_doc_field(out, "summary", c->summary);
     write_doc_field(out, "since", c->since);
     write_doc_field(out, "group", command_section_name(c));
@@ -445,14 +443,15 @@ static void write_doc_fields(struct command_call *call, const struct command *c)
 static void write_doc(void *ctx, const struct command *c)
 {
     struct command_call *call = ctx;
-    size_t count = subcommand_count(c);
+    size_t count = subcommand_count(call, c);
     write_doc_fields(call, c);
     if (count == 0) {
         return;
     }
     resp_write_bulk_text(call->reply, "subcommands");
     resp_write_map(call->reply, call->resp, count);
-    for (const struct command *s = shown_from(c->subcommands); s != NULL; s = shown_from(s + 1)) {
+    for (const struct command *s = shown_from(call, c->subcommands); s != NULL;
+         s = shown_from(call, s + 1)) {
         write_doc_fields(call, s);
     }
 }
@@ -524,8 +523,10 @@ static void list_one(struct list_filter *f, const struct command *c)
 
 static void list_with_subcommands(void *ctx, const struct command *c)
 {
+    const struct command_call *call = ((struct list_filter *)ctx)->call;
     list_one(ctx, c);
-    for (const struct command *s = shown_from(c->subcommands); s != NULL; s = shown_from(s + 1)) {
+    for (const struct command *s = shown_from(call, c->subcommands); s != NULL;
+         s = shown_from(call, s + 1)) {
         list_one(ctx, s);
     }
 }

@@ -5,27 +5,48 @@
 
 /* ---- commands -------------------------------------------------------------------------------- */
 
+struct walk {
+    enum port_mode mode;
+    void (*fn)(void *ctx, const struct command *command);
+    void *ctx;
+};
+
+static void visit(void *ctx, const struct command *command)
+{
+    const struct walk *w = ctx;
+    if (port_command(w->mode, command) != NULL) {
+        w->fn(w->ctx, command);
+    }
+}
+
 void port_each_command(enum port_mode mode,
                        void (*fn)(void *ctx, const struct command *command),
                        void *ctx)
 {
-    command_each(fn, ctx);
+    command_each(visit, &(struct walk){mode, fn, ctx});
     for (size_t i = 0; mode == PORT_CLUSTER && command_table_cluster_mode[i].name != NULL; i++) {
         fn(ctx, &command_table_cluster_mode[i]);
     }
 }
 
+static void count_one(void *ctx, const struct command *command)
+{
+    (void)command;
+    ++*(size_t *)ctx;
+}
+
 size_t port_command_count(enum port_mode mode)
 {
-    size_t own = 0;
-    while (mode == PORT_CLUSTER && command_table_cluster_mode[own].name != NULL) {
-        own++;
-    }
-    return command_count() + own;
+    size_t count = 0;
+    port_each_command(mode, count_one, &count);
+    return count;
 }
 
 const struct command *port_command(enum port_mode mode, const struct command *command)
 {
+    if (mode == PORT_SENTINEL && command != NULL && !command->is_of_sentinel) {
+        return NULL;
+    }
     if (mode == PORT_CLUSTER && command != NULL && (command->flags & COMMAND_REFUSED) != 0) {
         command = cluster_mode_command(command);
     }

@@ -1,5 +1,4 @@
-/* COMMAND, CONFIG and INFO describe the port at which they are asked: a plain one, or one for
- * Cluster clients. */
+/* COMMAND, CONFIG and INFO describe the port at which they are asked. */
 #ifndef COMMAND_ADMIN_PORT_H
 #define COMMAND_ADMIN_PORT_H
 
@@ -9,10 +8,14 @@
 enum port_mode {
     PORT_STANDALONE,
     PORT_CLUSTER,
+    PORT_SENTINEL,
 };
 
 static inline enum port_mode port_mode_of(const struct command_call *call)
 {
+    if (call->client != NULL && call->client->is_at_sentinel) {
+        return PORT_SENTINEL;
+    }
     return call->client != NULL && call->client->topology != NULL ? PORT_CLUSTER : PORT_STANDALONE;
 }
 

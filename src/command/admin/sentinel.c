@@ -14,7 +14,7 @@ static enum command_result question_run(struct command_call *call)
 #define QUESTION(name_, form_, arity_, since_, summary_)                                           \
     {                                                                                              \
         .name = (name_), .container = "sentinel", .handler = question_run, .form = (form_),        \
-        .arity = (arity_), .syntax = (arity_) > 2 ? "master-name" : NULL,                          \
+        .is_of_sentinel = true, .arity = (arity_), .syntax = (arity_) > 2 ? "master-name" : NULL,  \
         .flags = COMMAND_NO_SCRIPT | COMMAND_STALE_OK, .section = SECTION_CONNECTION,              \
         .since = (since_), .summary = (summary_),                                                  \
         .complexity = "O(N) where N is the number of nodes",                                       \
@@ -22,7 +22,7 @@ static enum command_result question_run(struct command_call *call)
 #define ORDER(name_)                                                                               \
     {                                                                                              \
         .name = (name_), .container = "sentinel", .handler = command_refuse, .arity = -2,          \
-        .flags = COMMAND_REFUSED | COMMAND_NO_SCRIPT | COMMAND_STALE_OK,                           \
+        .is_of_sentinel = true, .flags = COMMAND_REFUSED | COMMAND_NO_SCRIPT | COMMAND_STALE_OK,   \
         .hint = "ERR the nodes watch each other and fail over by themselves; to move clients "     \
                 "off a node, stop it or use DOUGONG DRAIN",                                        \
     }
@@ -67,6 +67,7 @@ static const struct command subcommands[] = {
     ORDER("set"),
     {
         HELP_COMMAND(help_lines),
+        .is_of_sentinel = true,
         .container = "sentinel",
         .section = SECTION_CONNECTION,
         .since = "6.2.0",
@@ -78,6 +79,7 @@ static const struct command subcommands[] = {
 const struct command command_table_sentinel[] = {
     {
         .name = "sentinel",
+        .is_of_sentinel = true,
         .role = ROLE_OF_SENTINELS,
         CONTAINER_COMMAND(subcommands),
         .section = SECTION_CONNECTION,

@@ -12,6 +12,7 @@ enum sentinel_question {
     SENTINEL_MYID,
     SENTINEL_QUORUM,
     SENTINEL_REPLICAS,
+    SENTINEL_ROLE, /* the command ROLE, on the port that is only a Sentinel */
     SENTINEL_SENTINELS,
 };
 

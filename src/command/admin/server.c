@@ -6,6 +6,7 @@
 #include "base/redis_version.h"
 #include "base/units.h"
 #include "command/admin/admin.h"
+#include "command/admin/sentinel.h"
 #include "command/argument.h"
 #include "command/command.h"
 #include "protocol/resp_writer.h"
@@ -27,6 +28,7 @@ const struct command command_table_server[] = {
     {
         .name = "info",
         .outage = OUTAGE_OBSERVES,
+        .is_of_sentinel = true,
         .runs_on_any_node = true,
         .handler = info_run,
         .arity = -1,
@@ -63,7 +65,9 @@ const struct command command_table_server[] = {
     },
     {
         .name = "role",
+        .is_of_sentinel = true,
         .handler = role_run,
+        .form = SENTINEL_ROLE,
         .arity = 1,
         .flags = COMMAND_STALE_OK | COMMAND_FAST | COMMAND_NO_SCRIPT,
         .section = SECTION_SERVER,
@@ -206,6 +210,9 @@ static enum command_result lastsave_run(struct command_call *call)
 /* Every node reports itself as master, because every node accepts writes. */
 static enum command_result role_run(struct command_call *call)
 {
+    if (call->client->is_at_sentinel) {
+        return call->server->sentinel(call->server->owner, call);
+    }
     const struct command_admin *admin = admin_of(call);
     resp_write_array(call->reply, 3);
     resp_write_bulk_text(call->reply, "master");

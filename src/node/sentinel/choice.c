@@ -1,4 +1,5 @@
 /* This file chooses a client's master from facts that all nodes share (SENTINEL-1). */
+#include "base/mem.h"
 #include "config/address.h"
 #include "dougong/ring.h"
 #include "node/sentinel/internal.h"
@@ -24,6 +25,11 @@ static enum rank rank_of(const struct cluster *c, uint32_t number, uint32_t lead
 void sentinel_rank(const struct cluster *c, struct ranking *out)
 {
     *out = (struct ranking){0};
+    for (uint32_t n = 1; n <= c->map->node_count; n++) {
+        const struct map_endpoints *e = &map_node(c->map, n)->endpoints;
+        out->has_port[n] = map_has_node(c->map, n) && (e->at[ENDPOINT_SENTINEL - 1][0] != '\0' ||
+                                                       e->at[ENDPOINT_SENTINEL_TLS - 1][0] != '\0');
+    }
     if (c->service == NODE_SERVICE_NONE) {
         return; /* A node that is cut off knows too little (SENTINEL-2). */
     }
@@ -35,14 +41,15 @@ void sentinel_rank(const struct cluster *c, struct ranking *out)
     out->awaits_leader = has_one_group && rank_of(c, leader, leader) <= RANK_LEAVING;
 }
 
-bool sentinel_locate(const struct cluster *c,
-                     const struct client *client,
-                     uint32_t number,
-                     struct instance *out)
+static bool locate(const struct cluster *c,
+                   const struct client *client,
+                   uint32_t number,
+                   enum endpoint kind,
+                   struct instance *out)
 {
     char address[MAP_WORD_BYTES];
     struct bytes host;
-    if (!cluster_endpoint(c, number, endpoint_of(false, client->is_tls), address) ||
+    if (!cluster_endpoint(c, number, kind, address) ||
         !address_split(bytes_of_text(address), &host, &out->port)) {
         return false;
     }
@@ -52,6 +59,43 @@ bool sentinel_locate(const struct cluster *c,
     out->number = number;
     out->host[bytes_copy(out->host, host).size] = '\0';
     return true;
+}
+
+bool sentinel_locate(const struct cluster *c,
+                     const struct client *client,
+                     uint32_t number,
+                     struct instance *out)
+{
+    enum endpoint kind = endpoint_of(false, client->is_tls);
+    if (client->is_at_sentinel) {
+        kind = client->is_tls ? ENDPOINT_SENTINEL_TLS : ENDPOINT_SENTINEL;
+    }
+    return locate(c, client, number, kind, out);
+}
+
+struct other_sentinels sentinel_find_others(const struct cluster *c, const struct client *client)
+{
+    struct other_sentinels others = {0};
+    struct instance *found = mem_alloc_zero((c->map->node_count + 1) * sizeof *found);
+    struct instance self = {0};
+    (void)sentinel_locate(c, client, c->identity.number, &self);
+    for (uint32_t n = 1; n <= c->map->node_count; n++) {
+        struct instance *node = &found[others.count];
+        if (!sentinel_locate(c, client, n, node) || sentinel_is_same_address(node, &self)) {
+            continue;
+        }
+        size_t at = 0;
+        while (!sentinel_is_same_address(&found[at], node)) {
+            at++;
+        }
+        if (at == others.count) {
+            others.numbers[others.count++] = (uint16_t)n;
+        } else if (!cluster_serves(c, others.numbers[at])) {
+            others.numbers[at] = (uint16_t)n;
+        }
+    }
+    mem_free(found);
+    return others;
 }
 
 /* A listener of both families shows an address of IPv4 in another form than one of IPv4 does. */
@@ -73,6 +117,7 @@ bool sentinel_choose(const struct cluster *c,
                      struct instance *out)
 {
     uint64_t hash = hash_of_host(client);
+    enum endpoint kind = endpoint_of(false, client->is_tls);
     uint8_t best_rank = RANK_DOWN;
     double best_score = 0;
     for (uint32_t n = 1; n <= c->map->node_count; n++) {
@@ -82,7 +127,7 @@ bool sentinel_choose(const struct cluster *c,
         }
         struct instance node;
         double score = dougong_ring_score(hash, n, map_node(c->map, n)->profile.weight);
-        if ((rank > best_rank || score > best_score) && sentinel_locate(c, client, n, &node)) {
+        if ((rank > best_rank || score > best_score) && locate(c, client, n, kind, &node)) {
             best_rank = rank;
             best_score = score;
             *out = node;

@@ -20,17 +20,27 @@ enum rank {
 
 struct ranking {
     uint8_t ranks[LIMIT_NODES + 1]; /* at [number] */
+    bool has_port[LIMIT_NODES + 1]; /* that is only a Sentinel */
     bool awaits_leader;             /* The only group has no leader that serves. */
+};
+
+/* The clients of the Sentinel port and those of the other ports learn nothing of each other. */
+struct audience {
+    struct pubsub *pubsub;
+    struct master_names asked; /* names that they have used, besides the configured ones */
+    bool reaches_wildcards;
 };
 
 struct sentinel {
     const struct cluster *cluster;
+    struct sentinel_port *port; /* NULL if the node has none */
     struct master_names configured;
-    struct master_names asked; /* other names that clients have used at this node */
-    bool reaches_wildcards;
-    struct ranking told; /* what the subscribers know */
-    uint64_t looked_us;  /* when that was last compared with the present */
-    uint64_t led_us;     /* the last such time at which no leader was awaited */
+    struct audience ordinary;
+    struct audience at_port;
+    struct ranking told;     /* what the subscribers know */
+    struct ranking answered; /* another by which a master was named since, or else the same */
+    uint64_t looked_us;      /* when that was last compared with the present */
+    uint64_t led_us;         /* the last such time at which no leader was awaited */
 };
 
 /* This is a node as one client reaches it. */
@@ -40,13 +50,31 @@ struct instance {
     char host[MAP_WORD_BYTES];
 };
 
+/* These are node numbers. */
+struct other_sentinels {
+    size_t count;
+    uint16_t numbers[LIMIT_NODES];
+};
+
+static inline bool sentinel_ranks_differ(const struct ranking *a, const struct ranking *b)
+{
+    return memcmp(a->ranks, b->ranks, sizeof a->ranks) != 0;
+}
+
+static inline bool sentinel_is_same_address(const struct instance *a, const struct instance *b)
+{
+    return a->port == b->port && strcmp(a->host, b->host) == 0;
+}
+
 /* choice.c */
 void sentinel_rank(const struct cluster *c, struct ranking *out);
-/* Returns false if the node has no port of the kind that the client uses. */
+/* Finds a node as a Sentinel. Returns false if it has no port of the kind that the client uses. */
 bool sentinel_locate(const struct cluster *c,
                      const struct client *client,
                      uint32_t number,
                      struct instance *out);
+/* Siblings share their port, so one stands for all: one that serves, if there is any. */
+struct other_sentinels sentinel_find_others(const struct cluster *c, const struct client *client);
 /* Returns false if no node can be this client's master. */
 bool sentinel_choose(const struct cluster *c,
                      const struct ranking *ranking,

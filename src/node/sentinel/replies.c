@@ -53,7 +53,8 @@ static void write_common(const struct cluster *c,
 static void write_master(const struct cluster *c,
                          struct command_call *call,
                          const struct instance *master,
-                         struct bytes name)
+                         struct bytes name,
+                         size_t other_sentinels)
 {
     struct buf *out = call->reply;
     resp_write_map(out, call->resp, COMMON_FIELDS + MASTER_FIELDS);
@@ -63,7 +64,7 @@ static void write_master(const struct cluster *c,
     write_field(out, "role-reported-time", (env_now_us(c->env) - c->server->started_us) / MS_US);
     write_field(out, "config-epoch", c->map->epoch);
     write_field(out, "num-slaves", 0);
-    write_field(out, "num-other-sentinels", map_count_nodes(c->map) - 1);
+    write_field(out, "num-other-sentinels", other_sentinels);
     write_field(out, "quorum", map_count_voters(&c->map->groups[NODE_GROUP_METADATA]) / 2 + 1);
     write_field(out, "failover-timeout", c->options.election_timeout_ms);
     write_field(out, "parallel-syncs", 1);
@@ -75,14 +76,23 @@ static void write_masters(const struct sentinel *s,
                           const struct instance *master)
 {
     size_t count = master != NULL ? s->configured.count : 0;
+    size_t others = sentinel_find_others(s->cluster, call->client).count;
     resp_write_array(call->reply, count);
     for (size_t i = 0; i < count; i++) {
-        write_master(s->cluster, call, master, bytes_of_text(s->configured.text[i]));
+        write_master(s->cluster, call, master, bytes_of_text(s->configured.text[i]), others);
     }
 }
 
+/*
+ * Predis and Redisson take nil for a wrong name and give up, but ask the next Sentinel after an
+ * error. redis-rb 4 does the opposite, so the two kinds of ports differ.
+ */
 static void write_address(struct command_call *call, const struct instance *master)
 {
+    if (master == NULL && call->client->is_at_sentinel) {
+        resp_write_error(call->reply, "IDONTKNOW " NO_MASTER);
+        return;
+    }
     if (master == NULL) {
         resp_write_null_array(call->reply, call->resp);
         return;
@@ -94,38 +104,54 @@ static void write_address(struct command_call *call, const struct instance *mast
 
 static void write_sentinels(const struct cluster *c, struct command_call *call)
 {
-    struct buf rows = buf_empty(BUF_UNBOUNDED);
-    size_t count = 0;
-    for (uint32_t n = 1; n <= c->map->node_count; n++) {
+    struct buf *out = call->reply;
+    struct other_sentinels others = sentinel_find_others(c, call->client);
+    resp_write_array(out, others.count);
+    for (size_t i = 0; i < others.count; i++) {
+        uint32_t n = others.numbers[i];
         struct instance node;
-        if (n == c->identity.number || !map_has_node(c->map, n) ||
-            !sentinel_locate(c, call->client, n, &node)) {
-            continue;
-        }
+        bool is_found = sentinel_locate(c, call->client, n, &node);
+        ensure(is_found);
         struct redis_id id = sentinel_id(c, n);
         const char *flags = cluster_serves(c, n) ? "sentinel" : "s_down,sentinel";
-        resp_write_map(&rows, call->resp, COMMON_FIELDS + SENTINEL_FIELDS);
-        write_common(c, &node, bytes_of_text(id.text), flags, &rows);
-        write_field(&rows, "last-hello-message", silence_ms(c, n));
-        resp_field_text(&rows, "voted-leader", "?");
-        write_field(&rows, "voted-leader-epoch", 0);
-        count++;
+        resp_write_map(out, call->resp, COMMON_FIELDS + SENTINEL_FIELDS);
+        write_common(c, &node, bytes_of_text(id.text), flags, out);
+        write_field(out, "last-hello-message", silence_ms(c, n));
+        resp_field_text(out, "voted-leader", "?");
+        write_field(out, "voted-leader-epoch", 0);
     }
-    resp_write_array(call->reply, count);
-    buf_append_bytes(call->reply, buf_bytes(&rows));
-    buf_deinit(&rows);
 }
 
-static void write_quorum(const struct cluster *c, struct buf *out)
+static void write_role(const struct sentinel *s, struct buf *out)
 {
-    uint32_t count = 0;
-    for (uint32_t n = 1; n <= c->map->node_count; n++) {
-        count += cluster_serves(c, n) ? 1 : 0;
+    resp_write_array(out, 2);
+    resp_write_bulk_text(out, "sentinel");
+    resp_write_array(out, s->configured.count);
+    for (size_t i = 0; i < s->configured.count; i++) {
+        resp_write_bulk_text(out, s->configured.text[i]);
     }
-    buf_printf(out,
+}
+
+static void write_quorum(const struct cluster *c, struct command_call *call)
+{
+    struct other_sentinels others = sentinel_find_others(c, call->client);
+    uint32_t count = 1;
+    for (size_t i = 0; i < others.count; i++) {
+        count += cluster_serves(c, others.numbers[i]) ? 1 : 0;
+    }
+    buf_printf(call->reply,
                "+OK %" PRIu32
                " usable Sentinels. Quorum and failover authorization can be reached\r\n",
                count);
+}
+
+/* The ranking after an election is told within milliseconds, so it must not replace the interim. */
+static void note_answer(struct sentinel *s, const struct ranking *ranking)
+{
+    if (sentinel_ranks_differ(ranking, &s->told) &&
+        (ranking->awaits_leader || !sentinel_ranks_differ(&s->answered, &s->told))) {
+        s->answered = *ranking;
+    }
 }
 
 enum command_result sentinel_answer(struct sentinel *s, struct command_call *call)
@@ -138,12 +164,16 @@ enum command_result sentinel_answer(struct sentinel *s, struct command_call *cal
                 "ERR the name of a master has 1 to %u bytes, and no blanks or control characters",
                 LIMIT_MASTER_NAME_BYTES);
         }
-        master_names_add(&s->asked, call->args[2]);
+        struct audience *audience = call->client->is_at_sentinel ? &s->at_port : &s->ordinary;
+        master_names_add(&audience->asked, call->args[2]);
     }
     struct ranking ranking;
     struct instance master;
     sentinel_rank(c, &ranking);
     bool is_known = sentinel_choose(c, &ranking, call->client, &master);
+    if (is_known) {
+        note_answer(s, &ranking);
+    }
     switch ((enum sentinel_question)call->command->form) {
     case SENTINEL_ADDRESS:
         write_address(call, is_known ? &master : NULL);
@@ -152,7 +182,7 @@ enum command_result sentinel_answer(struct sentinel *s, struct command_call *cal
         if (!is_known) {
             return command_fail(call, "CLUSTERDOWN " NO_MASTER);
         }
-        write_master(c, call, &master, call->args[2]);
+        write_master(c, call, &master, call->args[2], sentinel_find_others(c, call->client).count);
         break;
     case SENTINEL_MASTERS:
         write_masters(s, call, is_known ? &master : NULL);
@@ -164,10 +194,13 @@ enum command_result sentinel_answer(struct sentinel *s, struct command_call *cal
         if (!is_known) {
             return command_fail(call, "NOQUORUM " NO_MASTER);
         }
-        write_quorum(c, call->reply);
+        write_quorum(c, call);
         break;
     case SENTINEL_REPLICAS:
         resp_write_array(call->reply, 0);
+        break;
+    case SENTINEL_ROLE:
+        write_role(s, call->reply);
         break;
     case SENTINEL_SENTINELS:
         write_sentinels(c, call);

@@ -598,6 +598,16 @@ def test_local_with_ports_for_cluster_clients():
         check_eq(client.call("CLUSTER", "SLOTS")[0][2][1], local.port + 1, "the master's port")
 
 
+def test_local_opens_sentinel_ports() -> None:
+    local = Local(nodes=1, port=free_ports(2))
+    words = [*local.argv(), "--sentinel-port", str(local.port + 1)]
+    local.argv = lambda: words
+    local.start()
+    wait_until(lambda: "ready:" in local.said(), READY_SECONDS, "ready")
+    with Client(local.port + 1) as client:
+        check_eq(client.call("ROLE"), [b"sentinel", [b"mymaster"]], "ROLE")
+
+
 def test_local_prints_the_connect_string_for_zookeeper():
     local = Local(nodes=2, port=free_ports(4))
     words = [*local.argv(), "--zookeeper-port", str(local.port + 2)]
@@ -770,6 +780,7 @@ if __name__ == "__main__":
             test_local_answers_on_every_node,
             test_local_starts_again_on_its_data,
             test_local_outlives_sighup_but_not_its_terminal,
+            test_local_opens_sentinel_ports,
             test_local_prints_the_connect_string_for_zookeeper,
             test_local_of_one_node,
             test_local_with_ports_for_cluster_clients,

@@ -67,10 +67,26 @@ TEST(without_a_plain_port_cluster_clients_get_tls)
     CHECK_EQ(options.node.announce_ports[ENDPOINT_CLUSTER_TLS], 3u);
 }
 
+TEST(an_exposed_sentinel_port_needs_tls_but_no_password_of_its_own)
+{
+    CHECK_TEXT(complaint_about("--port 0 --tls-port 1 --tls-cluster yes --requirepass p "
+                               "--listen-sentinel a:2 --announce-sentinel-port 3" FILES),
+               NULL);
+    CHECK_EQ(options.listen_sentinel.count, 0u);
+    CHECK_TEXT(options.listen_sentinel_tls.text[0], "a:2");
+    CHECK_EQ(options.node.announce_ports[ENDPOINT_SENTINEL_TLS], 3u);
+}
+
 TEST(wrong_options_of_tls_and_passwords_are_explained)
 {
     static const char *const cases[][2] = {
         {"--port 0", "give --tls-port"},
+        {"--listen-sentinel a:1 --sentinel-requirepass p",
+         "--listen-sentinel a:1: beyond loopback"},
+        {"--listen-sentinel [::1]:1 --listen [::1]:1", "another use"},
+        {"--listen-sentinel-tls [::1]:1", "needs --tls-port"},
+        {"--sentinel-requirepass p", "protects nothing"},
+        {"--sentinel-requirepass p --sentinel-requirepass-file f", "not both"},
         {"--listen-peers 0.0.0.0:1", "other nodes cannot call 0.0.0.0:1"},
         {"--listen-peers 0.0.0.0:1 --peer [::1]:1", "--listen-peers 0.0.0.0:1: beyond loopback"},
         {"--listen-peers localhost:7379", "has another use"},
