@@ -28,7 +28,8 @@ static const struct foreign table[] = {
                  "*libsearch.so* *libvalkey_bloom.so*",
      .reason = "there are no modules, so their commands are missing"},
     {"sentinel", .is_refused = true,
-     .reason = "every node answers as a Sentinel by itself; see sentinel-masters"},
+     .reason = "every node answers as a Sentinel by itself; see sentinel-masters and "
+               "listen-sentinel"},
 
     {"protected-mode",
      .reason = "beyond loopback a node needs a password and TLS, unless it has insecure, which "

@@ -37,6 +37,9 @@ static void count_one(void *ctx, const struct command *command)
 
 size_t port_command_count(enum port_mode mode)
 {
+    if (mode == PORT_STANDALONE) {
+        return command_count();
+    }
     size_t count = 0;
     port_each_command(mode, count_one, &count);
     return count;

@@ -24,7 +24,7 @@ void session_note_failure(const struct session *session,
 }
 
 /* Health checks send PING without a login, and libraries try CONFIG or INFO and do without. */
-static bool may_be_probe(const struct command *command)
+bool command_may_be_probe(const struct command *command)
 {
     unsigned serious = COMMAND_NO_AUTH | COMMAND_PUBSUB | COMMAND_SCRIPT | COMMAND_READ |
                        COMMAND_WRITE | COMMAND_NOT_QUEUED;
@@ -38,7 +38,7 @@ void session_note_error(const struct session *session, struct bytes reply)
     struct bytes text = bytes_of(reply.data + 1, end != NULL ? (size_t)(end - reply.data) - 1 : 0);
     enum failure_cause cause = failure_cause_of_error(text);
     if ((cause == FAILURE_LOGIN || cause == FAILURE_RIGHTS) &&
-        may_be_probe(session->current.command)) {
+        command_may_be_probe(session->current.command)) {
         cause = FAILURE_PROBE;
     }
     server_note_failure(session->server, cause, session->client.local, session->client.peer, text);

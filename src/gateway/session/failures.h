@@ -4,6 +4,7 @@
 
 #include "doctor/failures.h"
 
+struct command;
 struct server;
 struct session;
 
@@ -16,6 +17,8 @@ void server_note_failure(struct server *s,
 void session_note_failure(const struct session *session,
                           enum failure_cause cause,
                           const char *reason);
+/* Returns whether its refusal may harm nobody. Accepts NULL. */
+bool command_may_be_probe(const struct command *command);
 /* Takes a whole error reply. */
 void session_note_error(const struct session *session, struct bytes reply);
 

@@ -61,12 +61,18 @@ static void drop_buffers(struct sentinel_connection *c)
     count(c);
 }
 
+static void dismiss(struct sentinel_connection *c, enum failure_cause cause, const char *why)
+{
+    sentinel_port_note_failure(c->port, &c->client, cause, bytes_of_text(why));
+    c->client.must_close = true;
+}
+
 /* The connection closes on its next visit, because pub/sub may be calling. */
 static void keep_within_memory(struct sentinel_connection *c)
 {
     count(c);
     if (c->port->memory > LIMIT_SENTINEL_BUFFER_BYTES && c->memory > SMALL_BYTES) {
-        c->client.must_close = true;
+        dismiss(c, FAILURE_SENTINEL_LIMIT, "the buffers of the Sentinel port are full");
         drop_buffers(c);
     }
 }
@@ -100,7 +106,7 @@ static void destroy_connection(struct sentinel_connection *c)
 static void refuse_input(struct sentinel_connection *c, const char *why)
 {
     resp_write_errorf(&c->output, "ERR %s", why);
-    c->client.must_close = true;
+    dismiss(c, FAILURE_PROTOCOL, why);
 }
 
 /* Returns how much of the input it has used. */
@@ -269,6 +275,7 @@ static void on_accepted(struct env_listener *listener, struct env_conn *conn, co
         close_connection(c);
     } else if (p->connected > p->max_clients) {
         p->rejected++;
+        dismiss(c, FAILURE_SENTINEL_LIMIT, "--sentinel-maxclients is reached");
         (void)env_conn_write(conn, bytes_of_text(RESP_TOO_MANY_CLIENTS));
         close_connection(c);
     }

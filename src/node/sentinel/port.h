@@ -9,6 +9,7 @@
 
 #include "acl/acl.h"
 #include "command/admin/clients.h"
+#include "gateway/session/failures.h"
 #include "node/sentinel/internal.h"
 
 struct sentinel_listener {
@@ -52,6 +53,15 @@ void sentinel_port_run(struct sentinel_port *p,
                        const struct bytes *args,
                        size_t arg_count,
                        struct buf *out);
+
+/* Tells the doctor. */
+static inline void sentinel_port_note_failure(const struct sentinel_port *p,
+                                              const struct client *c,
+                                              enum failure_cause cause,
+                                              struct bytes reason)
+{
+    server_note_failure(p->sentinel->cluster->server, cause, c->local, c->peer, reason);
+}
 
 static inline size_t sentinel_subscriptions_of(const struct client *c)
 {

@@ -182,6 +182,24 @@ static bool admit(const struct sentinel_port *p, struct command_call *call)
     return command_fits_subscriber(c, call->client, call->reply) && subscriptions_fit(p, call);
 }
 
+/* Health checks, and Redisson before it logs in, send PING without a password. */
+static void note_error(const struct sentinel_port *p, const struct command_call *call)
+{
+    struct bytes text = bytes_of(call->reply->data + 1, call->reply->size - strlen("-\r\n"));
+    const struct command *c = command_find(call->args, 1);
+    unsigned flags = c != NULL ? c->flags : 0;
+    enum failure_cause cause = failure_cause_of_error(text);
+    if ((flags & (COMMAND_READ | COMMAND_WRITE)) != 0) {
+        cause = FAILURE_MODE;
+        text = bytes_of_text("this port is only a Sentinel"); /* The error quotes arguments. */
+    } else if (cause == FAILURE_LOGIN) {
+        cause = command_may_be_probe(call->command) ? FAILURE_PROBE : FAILURE_SENTINEL_LOGIN;
+    } else if (cause != FAILURE_SENTINEL_LIMIT) {
+        return;
+    }
+    sentinel_port_note_failure(p, call->client, cause, text);
+}
+
 void sentinel_port_run(struct sentinel_port *p,
                        struct client *client,
                        const struct bytes *args,
@@ -210,6 +228,9 @@ void sentinel_port_run(struct sentinel_port *p,
             (void)call.command->handler(&call);
         }
         p->caller = NULL;
+    }
+    if (reply.size > 0 && reply.data[0] == '-') {
+        note_error(p, &call);
     }
     buf_append_bytes(out, buf_bytes(&reply));
     buf_deinit(&reply);

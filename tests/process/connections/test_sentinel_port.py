@@ -103,6 +103,7 @@ def test_it_answers_like_redis() -> None:
     check_says(pair[0].call("INFO", "server"), "redis_mode:sentinel", f"tcp_port:{port}")
     said = must("redis-cli", "-3", "-p", port, "-a", "own", "--no-raw", "SENTINEL", "MASTER", "x")
     check_says(said, '"name" => "x"')
+    check_says(node.call("DOUGONG", "DOCTOR"), "sentinel-logins-fail")
 
 
 class Cramped(Member):
@@ -120,7 +121,9 @@ def test_its_limits_spare_the_other_ports() -> None:
     crowd = [Client(port) for _ in range(FILES)]
     check_eq(node.call("SET", "a", 1), "OK", "a write beside the crowd")
     for client in crowd:
-        client.close()
+        check_says(client.read(), "max number of clients")
+    check("accept_paused" not in node.said(), "the crowd has used up the files")
+    check_says(node.call("DOUGONG", "DOCTOR"), "sentinel-port-full")
     text = b"x" * (COMMAND_BYTES - len(Client.encode("PING", "x" * 1000)) + 1000)
     check_eq(held[0].pipeline([("PING", text)] * 20), [text] * 20, "the longest commands")
     check_says(held[0].call("PING", text + b"x"), "too long for a Sentinel")
