@@ -119,6 +119,8 @@ static inline void connection_hurry(struct connection *c)
 }
 
 /* spare.c */
+/* Returns false if all spare places stay taken. */
+bool front_clear_spare_place(struct front *f);
 void connection_take_spare_place(struct connection *c);
 void connection_leave_spare_place(struct connection *c);
 /* Returns false if the connection is refused instead of running this command. */

@@ -23,7 +23,7 @@
 /* Replies wait at most so many milliseconds, or longer turns, for the rest of their round. */
 #define SERVER_CORK_TICKS 5u
 /* So many connections beyond maxclients may show that they are an operator's (spare.c). */
-#define SERVER_SPARE_PLACES 16u
+#define SERVER_SPARE_PLACES 64u
 
 struct tls;
 

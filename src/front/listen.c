@@ -91,7 +91,7 @@ static void on_accepted(struct env_listener *listener, struct env_conn *conn, co
     }
     bool is_mute = f->server->is_stopping || l->is_zookeeper;
     bool has_room = !f->server->is_stopping && front_has_room(f);
-    if (!has_room && (is_mute || f->spare_count == SERVER_SPARE_PLACES)) {
+    if (!has_room && (is_mute || !front_clear_spare_place(f))) {
         front_count_refusal(f, l->address, peer);
         refuse(f, conn, bytes_of_text(is_mute ? "" : RESP_TOO_MANY_CLIENTS));
         return;

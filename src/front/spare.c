@@ -103,6 +103,19 @@ static void check_due(struct env_timer *timer)
     }
 }
 
+/* A pool that logs in and then waits would otherwise hold all places, again and again. */
+bool front_clear_spare_place(struct front *f)
+{
+    for (uint32_t i = 0; f->spare_count == SERVER_SPARE_PLACES && i < f->spare_count; i++) {
+        struct connection *c = f->spares[i].connection;
+        if (is_at_rest(&f->spares[i]) && c->output.size == 0 && !c->is_sending) {
+            (void)env_conn_write(c->conn, bytes_of_text(RESP_TOO_MANY_CLIENTS));
+            session_close(&c->session);
+        }
+    }
+    return f->spare_count < SERVER_SPARE_PLACES;
+}
+
 void connection_take_spare_place(struct connection *c)
 {
     struct front *f = c->front;

@@ -26,9 +26,9 @@ it serves, but is at risk or slower than it could be. When it is `broken`, some 
 In a remedy, NODE stands for the number of the node. Give its commands the same `--connect` and credentials as the
 doctor.
 
-A node at `maxclients` still lets the doctor in. Up to 16 further connections may stay for 10 s, to log in, look at the
+A node at `maxclients` still lets the doctor in. Up to 64 further connections may stay for 10 s, to log in, look at the
 cluster, and send commands such as `CONFIG SET`, `CLIENT LIST` and `CLIENT KILL`. Each is refused at its first other
-command, or when it is silent for its first 200 ms or later for 2 s.
+command, when it is silent for its first 200 ms or later for 2 s, or when a newer one needs its place.
 """
 
 

@@ -17,10 +17,12 @@ TEST(clients_beyond_the_limit_are_refused_whether_they_speak_or_not)
     for (size_t i = 0; i < COUNT_OF(more); i++) {
         caller_start(&more[i], &s);
     }
-    CHECK_TEXT(heard(&more[SERVER_SPARE_PLACES]), RESP_TOO_MANY_CLIENTS);
-    CHECK_SAYS(&more[0], "SET k v\r\nCONFIG SET maxclients 9\r\n", RESP_TOO_MANY_CLIENTS);
+    CHECK_TEXT(heard(&more[0]), RESP_TOO_MANY_CLIENTS);
+    CHECK_SAYS(&more[4], "SET k v\r\nCONFIG SET maxclients 9\r\n", RESP_TOO_MANY_CLIENTS);
     CHECK_SAYS(&more[1], "NONSENSE\r\n", RESP_TOO_MANY_CLIENTS);
-    CHECK_SAYS(&more[2], "CONFIG SET timeout 0\r\nPING\r\n", "+OK\r\n" RESP_TOO_MANY_CLIENTS);
+    CHECK_SAYS(&more[SERVER_SPARE_PLACES],
+               "CONFIG SET timeout 0\r\nPING\r\n",
+               "+OK\r\n" RESP_TOO_MANY_CLIENTS);
     pass(&s, 250);
     CHECK_TEXT(heard(&more[3]), RESP_TOO_MANY_CLIENTS);
     for (size_t i = 0; i < COUNT_OF(more); i++) {
