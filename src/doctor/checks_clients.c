@@ -6,6 +6,8 @@
 #define MORE_CLIENTS_MIN 100u
 /* This covers what a node keeps for its store, its peers and its HTTP port (UV-5). */
 #define FILES_BESIDES_CLIENTS 2000u
+/* The Sentinel port gets at most a quarter of the files that the store has left. */
+#define FILES_PER_SENTINEL_CLIENT 5u
 #define BUFFER_MIB_MIN 64u
 
 static const struct {
@@ -220,6 +222,25 @@ void check_file_limit(const struct exam *e, struct finding *f)
             buf_append_text(&f->mend,
                             ". If it has few clients, check the machine's fs.file-max, and who "
                             "leaves TLS handshakes unfinished.");
+            return;
+        }
+    }
+}
+
+void check_sentinel_port(const struct exam *e, struct finding *f)
+{
+    check_failures(e, f);
+    exam_each(n, e) {
+        uint64_t limit = exam_figure(e, n, HEALTH_SENTINEL_MAXCLIENTS);
+        uint64_t wanted = limit + MAX(limit, MORE_CLIENTS_MIN);
+        if (f->has_node[n] && wanted <= LIMIT_CONNECTIONS) {
+            buf_printf(&f->mend,
+                       "Look at that client. For more connections, restart the node with "
+                       "`--sentinel-maxclients %" PRIu64
+                       "`, and with a `ulimit -Hn` of at least %" PRIu64
+                       " for each address of the port.",
+                       wanted,
+                       FILES_PER_SENTINEL_CLIENT * wanted + FILES_BESIDES_CLIENTS);
             return;
         }
     }

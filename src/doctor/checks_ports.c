@@ -9,8 +9,8 @@ static const char *const options[HEALTH_PORT_END] = {
     [ENDPOINT_TLS] = "--tls-port",
     [ENDPOINT_CLUSTER] = "--listen-cluster-clients",
     [ENDPOINT_CLUSTER_TLS] = "--listen-cluster-clients-tls",
-    [ENDPOINT_SENTINEL] = "the Sentinel",
-    [ENDPOINT_SENTINEL_TLS] = "the Sentinel with TLS",
+    [ENDPOINT_SENTINEL] = "--listen-sentinel",
+    [ENDPOINT_SENTINEL_TLS] = "--listen-sentinel-tls",
     [HEALTH_PORT_ZOOKEEPER] = "--listen-zookeeper",
     [HEALTH_PORT_ZOOKEEPER_TLS] = "--listen-zookeeper-tls",
 };

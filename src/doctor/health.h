@@ -85,6 +85,7 @@ enum health_figure {
     HEALTH_BUFFER_MEMORY_BYTES,
     HEALTH_SUBSCRIBER_BYTES,
     HEALTH_PORTS, /* a bit for each enum endpoint and enum health_port that it listens for */
+    HEALTH_SENTINEL_MAXCLIENTS,
     HEALTH_FIGURE_COUNT
 };
 

@@ -131,6 +131,7 @@ static void note_failures(const struct node *node, struct health *h)
     h->figures[HEALTH_SPARE_CLIENTS] = room.spare_clients;
     h->figures[HEALTH_BUFFER_MEMORY_BYTES] = node->server.options.buffer_memory;
     h->figures[HEALTH_SUBSCRIBER_BYTES] = node->settings.subscriber_bytes;
+    h->figures[HEALTH_SENTINEL_MAXCLIENTS] = node->options.config.sentinel_max_clients;
     h->figures[HEALTH_PORTS] = list_ports(node);
     if (node->cluster.level < LEVEL_REFUSALS) {
         return;

@@ -73,6 +73,9 @@ def test_siblings_at_maxclients() -> None:
         return [found.get("severity"), found.get("nodes")] == ["broken", [1, 2]]
 
     wait_until(is_seen, WAIT_SECONDS, "both siblings are full")
+    for _ in range(150):  # A pool that logs in and waits must not keep the doctor out.
+        with contextlib.suppress(OSError, EOFError):
+            clients.append(node.client())
     finding = by_verb(node, *LOGIN)["maxclients-reached"]
     check_says(finding["what"], "maxclients allows 20")
     obey(node, finding)
@@ -104,18 +107,14 @@ def test_too_few_files_for_the_default_of_maxclients() -> None:
 
 
 def test_failures_on_each_port() -> None:
-    ports = {name: free_port() for name in ("listen-cluster-clients", "listen-zookeeper", "http")}
-    cluster, zookeeper, http = ports.values()
+    ports = {
+        name: free_port()
+        for name in ("listen-cluster-clients", "listen-zookeeper", "listen-sentinel", "http")
+    }
+    cluster, zookeeper, sentinel, http = ports.values()
     options = [word for name, port in ports.items() for word in (f"--{name}", f"{HOST}:{port}")]
-    node = TlsNode(
-        more=[
-            *options,
-            "--groups",
-            "1",
-            "--requirepass",
-            "secret",
-        ]
-    )
+    options += ["--sentinel-requirepass", "other", "--sentinel-maxclients", "5"]
+    node = TlsNode(more=[*options, "--groups", "1", "--requirepass", "secret"])
     node.password = "secret"
     admin = node.start().client()
     check_eq(admin.call("ACL", "SETUSER", "app", "on", ">pw", "+dougong", "+hello"), "OK", "ACL")
@@ -139,6 +138,8 @@ def test_failures_on_each_port() -> None:
     with zk.Client(zookeeper) as client:
         client.call(zk.get("/"))
     sees("logins-fail", zookeeper, "password")
+    Client(sentinel).pipeline([("AUTH", "secret")] * 10)
+    sees("sentinel-logins-fail", sentinel, "WRONGPASS")
     Client(node.port).pipeline([("AUTH", "app", "pw"), *[("GET", "k")] * 10])
     sees("permission-denied", node.port, "NOPERM")
     hidden = by_verb(node, "--user", "app", "--pass", "pw")["permission-denied"]["what"]
@@ -154,10 +155,13 @@ def test_failures_on_each_port() -> None:
         send(zookeeper, struct.pack(">i", 1 << 30))
     sees("wrong-protocol", zookeeper, "too long")
     for _ in range(4):
-        with TlsClient(http, None) as web:
-            web.send(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n")
-            check(b" 403 " in web.socket.recv(4096), "no certificate is refused")
-    sees("http-refused", http, "certificate")
+        with TlsClient(http) as web:
+            web.send(b"GET / HTTP/1.1\r\nHost: strange\r\n\r\n")
+            check(b" 421 " in web.socket.recv(4096), "a strange name is refused")
+    sees("http-refused", http, "--http-hosts")
+    crowd = [Client(sentinel) for _ in range(6)]
+    check(REFUSAL in [client.call("PING") for client in crowd], "the Sentinel port is full")
+    check_says(sees("sentinel-port-full", sentinel)["mend"], "`--sentinel-maxclients 105`")
 
     check_eq(
         admin.call("CONFIG", "SET", "client-output-buffer-limit", "pubsub 1mb 0 0"), "OK", "SET"
