@@ -23,16 +23,18 @@ static void note_failure(const struct http_request *r, enum failure_cause cause,
     }
 }
 
-/* Many clients log in only after a 401, and the console does without the cards that it is denied.
- */
+/* A browser logs in only after a 401, and the console does without panels that it is denied. */
 static void note_error(const struct http_request *r, const struct resp_value *error)
 {
     const struct route *route = route_find(r->path);
-    bool is_scrape = route != NULL && route->is_metrics && r->user != NULL;
+    bool is_scrape = route != NULL && route->is_metrics;
     if (resp_value_has_code(error, "WRONGPASS")) {
         note_failure(r, FAILURE_LOGIN, error->text);
-    } else if (resp_value_has_code(error, "NOAUTH") || resp_value_has_code(error, "NOPERM")) {
-        note_failure(r, is_scrape ? FAILURE_HTTP : FAILURE_PROBE, error->text);
+    } else if (is_scrape && r->user != NULL && resp_value_has_code(error, "NOPERM")) {
+        note_failure(r, FAILURE_HTTP, error->text);
+    } else if (is_scrape &&
+               (resp_value_has_code(error, "NOAUTH") || resp_value_has_code(error, "NOPERM"))) {
+        note_failure(r, FAILURE_PROBE, bytes_of_text("/metrics needs a user and a password"));
     }
 }
 

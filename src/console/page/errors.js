@@ -18,3 +18,9 @@ export function explain(error) {
   const text = error.slice(code.length).trim() || "the node has refused to answer";
   return BY_CODE[code] ?? `${text[0].toUpperCase()}${text.slice(1).replace(/\.$/, "")}.`;
 }
+
+/**
+ * A finding quotes what a client was told behind that client's address.
+ * @type {(what: string) => string}
+ */
+export const withoutCodes = (what) => what.replace(/( from \S+: )[A-Z]{3,} /g, "$1");

@@ -1,6 +1,7 @@
 // Shows the doctor's verdict, or that there is none. An old verdict is never shown.
 
 import { h } from "./dom.js";
+import { withoutCodes } from "./errors.js";
 import { time, visible } from "./format.js";
 import { sources } from "./state.js";
 
@@ -35,7 +36,7 @@ function finding({ severity, what, why, mend }) {
     "li",
     {},
     h("span", `badge ${severity === "note" ? "unknown" : severity}`, severity),
-    h("p", {}, h("b", {}, visible(what)), " ", h("span", "muted", ...prose(why))),
+    h("p", {}, h("b", {}, visible(withoutCodes(what))), " ", h("span", "muted", ...prose(why))),
     h("p", {}, ...prose(mend)),
   );
 }

@@ -208,7 +208,11 @@ def test_panels_fail_one_by_one_and_recover() -> None:
         page.do("goto", url.replace("//", "//viewer:word@"))
         page.wait_for("#verdict .healthy")
         for panel in ("#locks", "#hotkeys", "#slowlog"):
-            page.wait_for(panel, "This user")
+            page.wait_for(panel, "the right to read all keys")
+        check("NOPERM" not in page.text("main"), "the page shows the code of an error")
+        check(
+            "probes-refused" not in str(first.call("DOUGONG", "DOCTOR")), "its login is a finding"
+        )
 
         killed = time.monotonic()
         third.kill()
