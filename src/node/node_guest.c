@@ -2,6 +2,8 @@
  * A guest that has to wait opens its plain and its TLS port, and tells whoever calls what it waits
  * for. With closed ports, clients and the doctor could not tell it from a node that is down.
  */
+#include <ctype.h>
+
 #include "doctor/diagnosis.h"
 #include "node/node_internal.h"
 #include "node/readiness.h"
@@ -35,11 +37,13 @@ void node_write_guest_diagnosis(struct node *node, struct buf *reply)
     struct diagnosis d;
     write_refusal(&node->cluster, &refusal);
     refusal.data[refusal.size - strlen("\r\n")] = '\0';
-    const char *text = (const char *)refusal.data + 1;
-    if (node->cluster.joining.founder_number == 0) {
-        diagnosis_init_not_joined(&d, text + strlen(ERROR_NOT_JOINED));
+    bool is_founder = node->cluster.joining.founder_number != 0;
+    char *why = (char *)refusal.data + 1 + strlen(is_founder ? ERROR_NOT_FORMED : ERROR_NOT_JOINED);
+    why[0] = (char)toupper((unsigned char)why[0]);
+    if (is_founder) {
+        diagnosis_init_not_formed(&d, why);
     } else {
-        diagnosis_init_not_formed(&d, text + strlen(ERROR_NOT_FORMED));
+        diagnosis_init_not_joined(&d, why);
     }
     diagnosis_write(&d, 3, reply);
     diagnosis_deinit(&d);
