@@ -120,6 +120,8 @@ void own_names_find(const struct options *o, struct buf *out)
         &o->listen_peers,
         &o->listen_cluster,
         &o->listen_cluster_tls,
+        &o->listen_sentinel,
+        &o->listen_sentinel_tls,
         &o->listen_zookeeper,
         &o->listen_zookeeper_tls,
     };
