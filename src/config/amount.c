@@ -27,7 +27,6 @@ static const struct unit decimal_sizes[] = {
     {1000, {"k"}},
     {1000000, {"m"}},
     {1000000000, {"g"}},
-    {1000000000000, {"t"}},
     {0},
 };
 
@@ -120,21 +119,6 @@ bool amount_parse(const char *text, enum amount_kind kind, uint64_t *out_value)
     } while (*at != '\0' && !is_size(kind));
     *out_value = sum;
     return *at == '\0';
-}
-
-bool amount_differs_by_unit(uint64_t memory, uint64_t size)
-{
-    /* The ratio 1024/1000 is reduced, so that the products fit into 64 bits. */
-    uint64_t above = 1;
-    uint64_t below = 1;
-    for (const struct unit *u = decimal_sizes; u->factor != 0 && memory < size; u++) {
-        above *= 128;
-        below *= 125;
-        if (memory / below * above + memory % below * above / below == size) {
-            return true;
-        }
-    }
-    return false;
 }
 
 bool amount_is_bare(const char *text)

@@ -10,16 +10,13 @@
 
 enum amount_kind {
     AMOUNT_SIZE,         /* in bytes; every unit is a power of 1024 */
-    AMOUNT_MEMORY,       /* the same, but as in Redis k, m, g and t are powers of 1000 */
+    AMOUNT_MEMORY,       /* the same, but as in Redis k, m and g are powers of 1000 */
     AMOUNT_SECONDS,      /* in milliseconds; a bare number counts seconds */
     AMOUNT_MILLISECONDS, /* in milliseconds, and so is a bare number */
 };
 
 /* Returns false for wrong syntax, and for a value above INT64_MAX. A rest below 1 is cut off. */
 bool amount_parse(const char *text, enum amount_kind kind, uint64_t *out_value);
-
-/* Returns true if a text such as `2g` is `memory` as AMOUNT_MEMORY, and `size` as AMOUNT_SIZE. */
-bool amount_differs_by_unit(uint64_t memory, uint64_t size);
 
 /* Returns true if the text is a number without a unit. */
 bool amount_is_bare(const char *text);

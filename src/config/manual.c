@@ -128,9 +128,9 @@ static const struct outcome lock_outcomes[] = {
 
 static const char about_values[] =
     "An option's value follows a blank or an equals sign. A size may have a unit, as in 512M,\n"
-    "64mb or 1.5 GiB; all are powers of 1024, except in the server's maxmemory. A time may\n"
-    "have one, as in 300ms, 5s, 5 min, 1h30m or 2d; without it, TIME counts seconds and MS\n"
-    "milliseconds. A time that can hold clients up needs its unit if it is above an hour.\n";
+    "64mb or 1.5 GiB; all are powers of 1024. A time may have one, as in 300ms, 5s, 5 min, 1h30m\n"
+    "or 2d; without it, TIME counts seconds and MS milliseconds. A time that can hold clients\n"
+    "up needs its unit if it is above an hour.\n";
 
 #define QUERY(name_, summary_)                                                                     \
     {                                                                                              \

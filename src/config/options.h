@@ -84,9 +84,10 @@ struct options {
     const char *split;   /* "on", "off", or NULL if not given */
     uint32_t io_threads; /* including the loop; 0 if not given */
     bool are_io_threads_always_active;
-    uint64_t log_size;  /* bytes; determines log_segment_bytes and log_segments */
-    const char *store;  /* one of OPTIONS_STORE_… */
-    uint64_t maxmemory; /* bytes; 0 for no limit */
+    uint64_t log_size;         /* bytes; determines log_segment_bytes and log_segments */
+    const char *store;         /* one of OPTIONS_STORE_… */
+    uint64_t maxmemory;        /* bytes; 0 for no limit */
+    uint64_t maxmemory_binary; /* the same text in powers of 1024, which differs only in a file */
     const char *maxmemory_policy;
     const char *maxmemory_databases;
     const char *copies; /* the text of node.copies, or NULL */

@@ -252,12 +252,12 @@ const struct option options_server_table[] = {
              "most the machine's or container's memory is used. Default: an eighth of the\n"
              "machine's or container's memory, and at least 64mb."},
     {"--maxmemory", "SIZE", OPTION_BYTES, offsetof(struct options, maxmemory),
-     .is_of_redis = true, .fallback = "0",
+     .may_be_zero = true, .fallback = "0",
      .topic = OPTION_TOPIC_EVICTION,
      .help = "limit for one copy of the whole cluster's data, which may be far above memory; 0\n"
              "for none. Like the other two maxmemory options, it changes the cluster's setting\n"
-             "when it differs from this node's last start. As in Redis, 2g is 2,000,000,000\n"
-             "bytes and 2gb is 2 GiB"},
+             "when it differs from this node's last start. In a file, as in CONFIG SET, 2g is\n"
+             "2,000,000,000 bytes; 2gb is 2 GiB everywhere"},
     {"--maxmemory-policy", "POLICY", OPTION_CHOICE, offsetof(struct options, maxmemory_policy),
      .choices = policies, .fallback = "noeviction",
      .topic = OPTION_TOPIC_EVICTION,

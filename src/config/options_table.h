@@ -55,7 +55,7 @@ struct option {
     uint32_t max;               /* for numbers and times */
     enum option_topic topic;    /* for the server */
     enum tls_setting setting;   /* for TLS */
-    bool is_of_redis;           /* for sizes that CONFIG SET has too: AMOUNT_MEMORY, and may be 0 */
+    bool may_be_zero;           /* for sizes */
     bool blocks;                /* for times that hold clients up; see AMOUNT_BARE_MS_MAX */
     const char *const *choices; /* NULL-terminated */
     const char *fallback;       /* the default as typed; NULL if none, or if `help` describes it */

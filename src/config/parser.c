@@ -20,7 +20,7 @@ bool parser_is_amount(const struct option *o)
 static enum amount_kind kind_of(const struct option *o)
 {
     if (o->type == OPTION_BYTES) {
-        return o->is_of_redis ? AMOUNT_MEMORY : AMOUNT_SIZE;
+        return AMOUNT_SIZE;
     }
     return o->type == OPTION_DURATION ? AMOUNT_SECONDS : AMOUNT_MILLISECONDS;
 }
@@ -85,8 +85,7 @@ static enum status set_duration(const struct assignment *a, uint32_t *out_field)
 static enum status set_bytes(const struct assignment *a, uint64_t *out_field)
 {
     uint64_t bytes = 0;
-    if (!amount_parse(a->value, kind_of(a->option), &bytes) ||
-        (bytes == 0 && !a->option->is_of_redis)) {
+    if (!amount_parse(a->value, AMOUNT_SIZE, &bytes) || (bytes == 0 && !a->option->may_be_zero)) {
         return refuse_value(a, "not a size; say a number with kb, mb or gb");
     }
     if (bytes < a->option->min) {

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "config/amount.h"
 #include "config/directive.h"
 #include "config/foreign.h"
 #include "config/sources_internal.h"
@@ -487,6 +488,19 @@ static bool give_way(struct sources *s, const char *name, const char *rival)
     return true;
 }
 
+/* A file may come from Redis, and so has its units. The flag and the variable stay binary. */
+static void settle_maxmemory(struct sources *s)
+{
+    struct options *o = s->options;
+    const struct origin *origin = origin_of(s, "maxmemory");
+    o->maxmemory_binary = o->maxmemory;
+    if (origin->source == SOURCE_FILE) {
+        const char *text = s->parser.given[origin - s->origins].value;
+        bool is_size = amount_parse(text, AMOUNT_MEMORY, &o->maxmemory);
+        ensure(is_size);
+    }
+}
+
 static void settle(struct sources *s)
 {
     struct options *o = s->options;
@@ -506,6 +520,7 @@ static void settle(struct sources *s)
     if (o->port != 0 && !s->is_bound && give_way(s, "port", "listen")) {
         o->port = OPTIONS_PORT_NOT_GIVEN;
     }
+    settle_maxmemory(s);
     parser_find_small_sizes(&s->parser, &o->small_sizes);
     struct error error;
     if (options_settle(o, &error) != STATUS_OK) {

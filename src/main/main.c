@@ -161,6 +161,7 @@ static struct node_options node_options_of(const struct configuration *c, struct
         .tls_reader = &tls_reader,
         .settings = &c->settings,
         .maxmemory = c->maxmemory,
+        .maxmemory_binary = options->maxmemory_binary,
         .is_maxmemory_flag = c->is_maxmemory_flag,
         .is_script_time_given =
             sources_source_of(c->sources, "busy-reply-threshold") != SOURCE_DEFAULT,

@@ -102,6 +102,7 @@ struct node_options {
     const struct settings *settings; /* those at the start; NULL: the defaults */
     const char *config_file;         /* INFO and CONFIG only show it. It may be NULL. */
     struct evict_change maxmemory;   /* the options among maxmemory and its policy */
+    uint64_t maxmemory_binary;       /* as in struct options, or 0 */
     bool is_maxmemory_flag;          /* One came as a flag, which no earlier build has ignored. */
     bool is_script_time_given;       /* Then a time of 0 means no limit, and not the default. */
     /* Supplies process facts for INFO. It may be NULL. */

@@ -21,7 +21,10 @@ static bool inherits_options(const struct node *node)
 void node_limit_start(struct node *node)
 {
     bool are_inherited = inherits_options(node);
-    catalog_set_limit_options(node->catalog, &node->options.maxmemory, are_inherited);
+    catalog_set_limit_options(node->catalog,
+                              &node->options.maxmemory,
+                              node->options.maxmemory_binary,
+                              are_inherited);
     /* A client that connects at once shall see what the node was started with. */
     if (!are_inherited && node->options.maxmemory.named != 0) {
         node->maxmemory_shown = evict_settings_changed(&node->maxmemory, &node->options.maxmemory);

@@ -66,10 +66,12 @@ void catalog_settle_load(struct catalog *c);
 bool catalog_close_if_new(struct catalog *c);
 /*
  * Tells the catalog the node's options for maxmemory. If they are inherited, they are only noted,
- * unless the node has had others before.
+ * unless the node has had others before. `binary_bytes` is the limit as builds before 0.3.0 read
+ * it.
  */
 void catalog_set_limit_options(struct catalog *c,
                                const struct evict_change *options,
+                               uint64_t binary_bytes,
                                bool are_inherited);
 /* Brings those options to the cluster once it can take them. Repeated calls are cheap. */
 void catalog_start_limit_routine(struct catalog *c);

@@ -17,7 +17,8 @@
 /* These are the node's options for maxmemory, on their way to the cluster (EVICT-5). */
 struct limit_options {
     struct evict_change given;
-    bool has_old_units; /* `given` has the limit as a build before 0.3.0 has read it. */
+    uint64_t binary_bytes; /* an earlier build's reading of the limit; 0 if that is the same */
+    bool is_exact;         /* Its record gets the mark that says so. */
     bool are_inherited;
     bool has_routine;
     bool are_applied;

@@ -9,15 +9,15 @@
 #include "base/level.h"
 #include "command/admin/cluster.h"
 #include "command/admin/config.h"
-#include "config/amount.h"
 #include "config/database_list.h"
 #include "format/loading.h"
 #include "gateway/catalog/internal.h"
 
 /* This hash of the metadata group maps each node's number to the options of its last start. */
 #define OPTIONS_KEY "maxmemory"
-/* Builds that read `2g` as Redis does repeat their record under the number with this suffix. */
-#define DECIMAL_SUFFIX "d"
+/* This byte before a record says that its limit is no earlier build's reading of a file. */
+#define EXACT_MARK 0x80u
+#define EXACT_MARK_LEVEL LEVEL_HOSTS
 #define NUMBER_BYTES 12u
 #define RETRY_PAUSE_MS 200u
 
@@ -129,58 +129,52 @@ static bool spread(struct catalog_routine *routine)
 
 /* ---- the node's options ---------------------------------------------------------------------- */
 
-static bool ask_about_options(struct catalog_routine *routine,
-                              enum command_id id,
-                              const char *suffix)
+/* The bytes are valid until the routine's answer is used again. */
+static struct bytes own_record(struct catalog_routine *routine)
 {
-    char node[NUMBER_BYTES];
-    (void)snprintf(node, sizeof node, "%" PRIu32 "%s", routine->catalog->options.node, suffix);
+    const struct limit_options *o = &routine->catalog->limit;
     buf_clear(&routine->answer, SIZE_MAX);
-    evict_change_append(&routine->answer, &routine->catalog->limit.given);
-    struct call_request request = {
-        .group = CLUSTER_GROUP_METADATA,
-        .id = id,
-        .args = {bytes_of_text(OPTIONS_KEY), bytes_of_text(node), buf_bytes(&routine->answer)},
-        .pass = LOAD_PASS_OF_NODE,
-    };
-    return routine_ask_group(routine, &request);
+    if (o->is_exact) {
+        buf_append_u8(&routine->answer, EXACT_MARK);
+    }
+    evict_change_append(&routine->answer, &o->given);
+    return buf_bytes(&routine->answer);
 }
 
 /*
- * Builds before 0.3.0 read `2g` as 2 GiB. The new reading of the same line must not count as an
- * edit, which would evict keys or undo CONFIG SET. So the node keeps the old one (EVICT-5).
+ * Builds before 0.3.0 read `2g` in a file as 2 GiB. The new reading of the same line must not count
+ * as an edit, which would evict keys or undo CONFIG SET. So the node keeps the old one (EVICT-5).
  */
-static bool keep_old_units(struct catalog_routine *routine, const struct evict_change *before)
+static bool take_record(struct catalog *c, struct bytes record, struct evict_change *out)
 {
-    struct limit_options *o = &routine->catalog->limit;
-    uint64_t *given = &o->given.values[EVICT_FIELD_MAX_BYTES];
-    uint64_t noted = before->values[EVICT_FIELD_MAX_BYTES];
-    if (!amount_differs_by_unit(*given, noted)) {
-        return true;
-    }
-    if (!ask_about_options(routine, COMMAND_ID_HGET, DECIMAL_SUFFIX)) {
-        return false;
-    }
-    struct evict_change repeated;
-    if (!evict_change_read(routine->call.value.text, &repeated) ||
-        repeated.values[EVICT_FIELD_MAX_BYTES] != noted) {
-        env_log(routine->catalog->options.env,
+    struct limit_options *o = &c->limit;
+    bool is_exact = record.size > 0 && record.data[0] == EXACT_MARK;
+    bool is_there = evict_change_read(bytes_from(record, is_exact ? 1 : 0), out);
+    if (is_there && !is_exact && o->binary_bytes > 0 &&
+        o->binary_bytes == out->values[EVICT_FIELD_MAX_BYTES]) {
+        o->given.values[EVICT_FIELD_MAX_BYTES] = o->binary_bytes;
+        env_log(c->options.env,
                 ENV_LEVEL_WARNING,
                 "this node's maxmemory still counts as %" PRIu64
                 " bytes, as before the upgrade; write it with kb, mb or gb",
-                noted);
-        *given = noted;
-        o->has_old_units = true;
+                o->binary_bytes);
+    } else {
+        o->is_exact = is_exact || *c->options.level >= EXACT_MARK_LEVEL;
     }
-    return true;
+    return is_there;
 }
 
-static bool note_options(struct catalog_routine *routine)
+static bool ask_about_options(struct catalog_routine *routine, enum command_id id)
 {
-    const struct limit_options *o = &routine->catalog->limit;
-    bool is_repeated = o->given.values[EVICT_FIELD_MAX_BYTES] > 0 && !o->has_old_units;
-    return (!is_repeated || ask_about_options(routine, COMMAND_ID_HSET, DECIMAL_SUFFIX)) &&
-           ask_about_options(routine, COMMAND_ID_HSET, "");
+    char node[NUMBER_BYTES];
+    (void)snprintf(node, sizeof node, "%" PRIu32, routine->catalog->options.node);
+    struct call_request request = {
+        .group = CLUSTER_GROUP_METADATA,
+        .id = id,
+        .args = {bytes_of_text(OPTIONS_KEY), bytes_of_text(node), own_record(routine)},
+        .pass = LOAD_PASS_OF_NODE,
+    };
+    return routine_ask_group(routine, &request);
 }
 
 /*
@@ -192,17 +186,15 @@ static bool apply_options(struct catalog_routine *routine)
     struct limit_options *o = &routine->catalog->limit;
     struct evict_settings settings = {0};
     struct evict_change before;
-    if (!ask_about_options(routine, COMMAND_ID_HGET, "")) {
+    if (!ask_about_options(routine, COMMAND_ID_HGET)) {
         return false;
     }
-    o->are_noted = bytes_equal(routine->call.value.text, buf_bytes(&routine->answer));
-    if (!evict_change_read(routine->call.value.text, &before)) {
+    bool has_record = take_record(routine->catalog, routine->call.value.text, &before);
+    o->are_noted = bytes_equal(routine->call.value.text, own_record(routine));
+    if (!has_record) {
         settings = evict_settings_changed(&settings,
                                           o->are_inherited ? &(struct evict_change){0} : &o->given);
         return o->given.named == 0 || offer(routine, CLUSTER_GROUP_METADATA, &settings);
-    }
-    if (!keep_old_units(routine, &before)) {
-        return false;
     }
     if (!offer(routine, CLUSTER_GROUP_METADATA, &settings)) { /* Version 0 only looks. */
         return false;
@@ -230,7 +222,7 @@ static bool bring_options(struct catalog_routine *routine)
         }
     }
     if (o->are_applied && !o->are_noted) {
-        o->are_noted = note_options(routine);
+        o->are_noted = ask_about_options(routine, COMMAND_ID_HSET);
     }
     routine_release(routine, bytes_of_text(OPTIONS_KEY));
     return o->are_applied && o->are_noted;
@@ -247,9 +239,13 @@ static void run_bringer(struct catalog_routine *routine)
 
 void catalog_set_limit_options(struct catalog *c,
                                const struct evict_change *options,
+                               uint64_t binary_bytes,
                                bool are_inherited)
 {
     c->limit = (struct limit_options){.given = *options, .are_inherited = are_inherited};
+    if (binary_bytes != options->values[EVICT_FIELD_MAX_BYTES]) {
+        c->limit.binary_bytes = binary_bytes;
+    }
 }
 
 void catalog_start_limit_routine(struct catalog *c)

@@ -217,24 +217,29 @@ def test_an_edited_option_holds_and_a_restart_undoes_nothing():
     wait_settings(cluster, "3145728 noeviction 1,2")
 
 
+def check_limits(node: Server, *starts: tuple[str, int]) -> None:
+    """Starts the node with each text in its file. All starts but the first are of this build."""
+    path = Path(temp_dir(), "redis.conf")
+    node.node_options = ["--config", str(path)]
+    for text, wanted in starts:
+        path.write_text(f"maxmemory {text}")
+        with node.start().client() as client:
+            words = ("CONFIG", "SET", "maxmemory-databases", 1)
+            wait_until(lambda: client.call(*words) == "OK", SECONDS, "the options are noted")
+            check_eq(settings(client), f"{wanted} noeviction 1", text)
+        check_eq(node.stop(), 0, "exit status")
+        node.binary = BINARY
+
+
 def test_an_edited_unit_holds() -> None:
-    cluster = Members(1, 1, ("--maxmemory", "2gb")).start()
-    configure(cluster.nodes[0], "maxmemory-databases", 1)  # This waits until the options are noted.
-    restart(cluster.nodes[0], "--maxmemory", "2g")
-    wait_settings(cluster, "2000000000 noeviction 1")
+    check_limits(Server(), ("2gb", 2 << 30), ("2g", 2 * 10**9), ("2gb", 2 << 30))
 
 
 @long("src/gateway/catalog/limit.c", "src/config/amount.c")
 def test_an_upgrade_keeps_a_limit_in_the_old_units() -> None:
-    node = Server(binary_of(VERSION_0_2))
-    for option, wanted in [("2g", 2 << 30)] * 3 + [("3g", 3 * 10**9)]:
-        node.node_options = ["--maxmemory", option]
-        with node.start().client() as client:
-            words = ("CONFIG", "SET", "maxmemory-databases", 1)
-            wait_until(lambda: client.call(*words) == "OK", SECONDS, "the options are noted")
-            check_eq(settings(client), f"{wanted} noeviction 1", option)
-        check_eq(node.stop(), 0, "exit status")
-        node.binary = BINARY
+    old = binary_of(VERSION_0_2)
+    check_limits(Server(old), *[("2g", 2 << 30)] * 3, ("2000m", 2 * 10**9))
+    check_limits(Server(old), ("1gb", 1 << 30), ("1000mb", 1000 << 20))
 
 
 def test_a_joining_node_brings_no_limit():

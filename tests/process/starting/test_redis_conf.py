@@ -83,6 +83,13 @@ def test_patterns_are_included_in_order() -> None:
     Checked("include *", status=2).says("more than 16 files")
 
 
+def test_only_a_file_has_decimal_units() -> None:
+    text = "data d\nmaxmemory 3 M\ncache-memory 64m"
+    Checked(text).holds(maxmemory="3000000", cache_memory="64mb")
+    Checked(text, "--maxmemory=2g").holds(maxmemory="2gb")
+    Checked(text, MAXMEMORY="2g").holds(maxmemory="2gb")
+
+
 def test_values_mean_the_same_as_in_config_set() -> None:
     values = {
         "maxmemory": "2G",
