@@ -5,13 +5,13 @@
  */
 #include <strings.h>
 
+#include "base/assert.h"
 #include "config/foreign.h"
 #include "config/sources_internal.h"
 
 struct guard {
     struct directive line;
     struct origin origin;
-    const char *password_before; /* to tell by its address whether a later one has replaced it */
 };
 
 static size_t password_row(void)
@@ -21,11 +21,11 @@ static size_t password_row(void)
 
 bool sources_put_off_guard(struct sources *s, const struct directive *d)
 {
-    bool is_guard = is(d->name, "user") ||
+    bool is_guard = is(d->name, "user") || is(d->name, "protected-mode") ||
                     (is(d->name, "tls-replication") && strcasecmp(d->value, "yes") == 0) ||
                     (is(d->name, "requirepass") && d->word_count == 1 && d->value[0] == '\0');
     if (is_guard) {
-        struct guard guard = {*d, s->at, s->parser.given[password_row()].value};
+        struct guard guard = {*d, s->at};
         guard.line.value = sources_keep(s, "%s", d->value);
         buf_append(&s->guards, &guard, sizeof guard);
     }
@@ -193,11 +193,51 @@ static void judge_replication(struct sources *s, const struct directive *d)
     }
 }
 
-/* An empty password is what a template leaves of a lost secret, so alone it opens nothing. */
-static void judge_empty_password(struct sources *s, const struct guard *g, bool is_meant_open)
+static bool has_password(const struct options *o)
 {
-    if (is_meant_open || s->parser.given[password_row()].value != g->password_before ||
-        s->options->requirepass_file != NULL) {
+    return o->requirepass[0] != '\0' || o->requirepass_file != NULL;
+}
+
+/* Replaces the wildcards of `bind` with loopback. Returns false if it has none. */
+static bool confine_to_loopback(struct sources *s)
+{
+    const struct address_list bound = s->options->listen;
+    bool has_wildcard = false;
+    s->options->listen = (struct address_list){0};
+    for (uint32_t i = 0; i < bound.count; i++) {
+        const char *address = bound.text[i];
+        if (address_host_is_any(address_host(bytes_of_text(address)))) {
+            const char *port = strrchr(address, ':');
+            const char *ipv6 = sources_keep(s, "[::1]%s", port);
+            bool is_ipv6 = address[0] == '[' && s->host.has_address(ipv6);
+            address = is_ipv6 ? ipv6 : sources_keep(s, "127.0.0.1%s", port);
+            has_wildcard = true;
+        }
+        enum status status =
+            parser_add_address("bind", bytes_of_text(address), &s->options->listen, NULL);
+        ensure(status == STATUS_OK);
+    }
+    return has_wildcard;
+}
+
+/* A protected Redis without a password serves only loopback, whatever it binds. */
+static void judge_protection(struct sources *s, const struct directive *d)
+{
+    if (strcasecmp(d->value, "yes") == 0 && s->is_bound && !s->options->insecure &&
+        !has_password(s->options) && confine_to_loopback(s)) {
+        warn(s, "%s keeps bind to loopback, since there is no password", d->name);
+    } else {
+        warn(s, "%s has no effect: %s", d->name, foreign_find(d->name)->reason);
+    }
+}
+
+/*
+ * An empty password may be what a template has left of a secret. Redis would then keep strangers
+ * out by its protected mode, and so does a node unless it has `insecure`.
+ */
+static void judge_empty_password(struct sources *s, bool is_meant_open)
+{
+    if (is_meant_open || !s->options->insecure || has_password(s->options)) {
         warn(s, "requirepass has no effect: it is empty");
     } else {
         refuse(s, "requirepass is empty; give a password, or remove the line to have none");
@@ -210,18 +250,26 @@ void sources_judge_guards(struct sources *s)
     size_t count = s->guards.size / sizeof *guards;
     struct origin before = s->at;
     bool is_meant_open = false;
+    const struct guard *protection = NULL; /* The last one counts. */
     for (size_t i = 0; i < count; i++) {
         s->at = guards[i].origin;
         if (is(guards[i].line.name, "user")) {
             is_meant_open = judge_user(s, &guards[i].line) || is_meant_open;
         } else if (is(guards[i].line.name, "tls-replication")) {
             judge_replication(s, &guards[i].line);
+        } else if (is(guards[i].line.name, "protected-mode")) {
+            protection = &guards[i];
         }
+    }
+    if (protection != NULL) {
+        s->at = protection->origin;
+        judge_protection(s, &protection->line);
+        is_meant_open = is_meant_open || strcasecmp(protection->line.value, "no") == 0;
     }
     for (size_t i = 0; i < count; i++) {
         s->at = guards[i].origin;
         if (is(guards[i].line.name, "requirepass")) {
-            judge_empty_password(s, &guards[i], is_meant_open);
+            judge_empty_password(s, is_meant_open);
         }
     }
     s->at = before;

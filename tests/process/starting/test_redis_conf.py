@@ -40,6 +40,18 @@ def test_a_default_user_that_restricts_nothing_is_accepted() -> None:
     Checked(lines[0], "--data=d", REQUIREPASS="new").says("the password is that of requirepass")
 
 
+def test_a_file_without_a_password_serves_loopback() -> None:
+    checked('requirepass ""').says("is empty").holds(requirepass="-", listen="127.0.0.1:7379")
+    checked('requirepass ""', "protected-mode no", "insecure").says("no effect", "is empty")
+    checked('requirepass ""', "bind *", status=2).says("is empty", "beyond loopback")
+    lines = ("bind * -::* 127.0.0.1", "protected-mode yes", "port 9")
+    c = checked(*lines, f"user default on nopass {ALL}")
+    check(c.values["listen"] in ("127.0.0.1:9", "127.0.0.1:9,[::1]:9"), c.values["listen"])
+    check("keeps bind to loopback" in c.lines[-1], f"the warnings are {c.lines}")
+    for more in ("protected-mode no", "requirepass a", f"user default on >a {ALL}"):
+        check("beyond loopback" in checked(*lines, more, status=2).lines[-1], more)
+
+
 def test_all_that_would_protect_less_is_named_at_once() -> None:
     rules = [f"on nopass {ALL} {rule}" for rule in ("off", "-flushall", "resetkeys ~a*", "db=1")]
     rules += [f"on nopass {ALL} {rule}" for rule in ("resetchannels", "resetpass", HASH, ">")]
@@ -50,7 +62,7 @@ def test_all_that_would_protect_less_is_named_at_once() -> None:
     c = checked(*lines, "acl-pubsub-default resetchannels", "bind *", status=2)
     c.says(*["Remove the line"] * len(lines), "beyond loopback")
     checked("requirepass old", f"user default on {HASH} {ALL}", status=2).says("is not that of")
-    c = checked("requirepass old", 'requirepass ""', "tls-protocols TLSv1.1", status=2)
+    c = checked("insecure", 'requirepass ""', "tls-protocols TLSv1.1", status=2)
     c.says("older versions are not safe", "requirepass is empty")
 
 
