@@ -321,10 +321,13 @@ struct evict_change config_limit_change(const struct command *command,
     return change;
 }
 
-bool config_accepts(const struct command_server *server, const struct bytes *args, size_t arg_count)
+bool config_accepts(const struct command_server *server,
+                    struct client *client,
+                    const struct bytes *args,
+                    size_t arg_count)
 {
     struct buf unused;
-    struct command_call call = {.args = args, .reply = &unused, .server = server};
+    struct command_call call = {.args = args, .reply = &unused, .server = server, .client = client};
     struct pair pairs[PAIRS_MAX];
     size_t count = (arg_count - 2) / 2;
     ensure(has_pairs(arg_count));

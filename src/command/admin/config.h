@@ -14,6 +14,7 @@ struct evict_change config_limit_change(const struct command *command,
                                         size_t arg_count);
 /* Returns true if the handler will accept all pairs of such a CONFIG SET outside MULTI. */
 bool config_accepts(const struct command_server *server,
+                    struct client *client,
                     const struct bytes *args,
                     size_t arg_count);
 

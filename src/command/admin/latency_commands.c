@@ -5,6 +5,7 @@
 #include "command/admin/admin.h"
 #include "command/admin/clients.h"
 #include "command/admin/command_stats.h"
+#include "command/admin/port.h"
 #include "command/admin/slowlog.h"
 #include "command/argument.h"
 #include "command/command.h"
@@ -448,7 +449,7 @@ static void add_if_run(struct histograms *h, const struct command *c)
 /* Adds the named command and its subcommands. Unknown names are skipped, as in Redis. */
 static void add_named(struct histograms *h, struct bytes name)
 {
-    const struct command *c = command_by_name(name);
+    const struct command *c = port_command(port_mode_of(h->call), command_by_name(name));
     if (c == NULL) {
         return;
     }

@@ -486,8 +486,7 @@ static enum admission admit(struct session_request *r,
 }
 
 /* Returns what the catalog prepares in the place of this command, or NULL. */
-static const struct command *stand_in_for(const struct session *session,
-                                          const struct txn_command *c)
+static const struct command *stand_in_for(struct session *session, const struct txn_command *c)
 {
     const struct server *s = session->server;
     if ((c->command->flags & COMMAND_ADMIN) == 0 || is_queued(session, c->command)) {
@@ -500,7 +499,8 @@ static const struct command *stand_in_for(const struct session *session,
     /* Beside an older build the defaults hold, and clients may go on setting them. */
     bool is_idle = s->level_possible < LEVEL_EVICTION &&
                    evict_settings_have(&(struct evict_settings){0}, &change);
-    return change.named != 0 && !is_idle && config_accepts(&s->facts, c->args, c->arg_count)
+    return change.named != 0 && !is_idle &&
+                   config_accepts(&s->facts, &session->client, c->args, c->arg_count)
                ? &command_set_limit
                : NULL;
 }

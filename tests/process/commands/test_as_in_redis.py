@@ -197,6 +197,9 @@ def test_each_port_describes_itself() -> None:
         check_eq(int(settings[b"port"]), port, "port")
         check_eq(client.call("CONFIG", "SET", "port", port), "OK", "setting the same port")
         check(isinstance(client.call("CONFIG", "SET", "port", 1), ReplyError), "another port")
+        for named in (port, node.port if is_cluster else masters().ports[node]):
+            client.call("CONFIG", "SET", "port", named, "maxmemory", f"{named}mb")
+            check_eq(int(info(client)["maxmemory"]), port << 20, "all pairs are set or none")
         await_info(client, tcp_port=port, cluster_connections=2 * is_cluster)
         check_eq(b"cluster" in client.call("HELLO"), is_cluster, "HELLO")
 
@@ -212,6 +215,7 @@ def test_each_port_describes_itself() -> None:
         check_eq("no key arguments" in problem, is_cluster, problem)
         check_eq(b"asking" in client.call("ACL", "CAT", "connection"), is_cluster, "ACL CAT")
     check("cmdstat_cluster|slots" in info(client), "CLUSTER SLOTS is counted")
+    check(b"cluster|slots" in client.call("LATENCY", "HISTOGRAM", "cluster"), "its histogram")
 
 
 if __name__ == "__main__":
