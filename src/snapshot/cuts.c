@@ -35,6 +35,7 @@ struct cut_read {
     struct cut_asker asker;
     struct frozen_group group;
     struct store_visit pass;
+    struct record_chunk chunk; /* It has records only while some of its pieces are still due. */
     struct buf reply;
     struct cut_request request; /* borrows from `encoded` */
     struct buf encoded;
@@ -219,32 +220,38 @@ uint32_t cuts_count_frozen(const struct cuts *c)
 
 /* ---- reads ----------------------------------------------------------------------------------- */
 
+/* A chunk is read once for all its pieces, or a large element would cost the square of its size. */
 static enum status read_piece(struct store_visit *pass)
 {
     struct cut_read *r = container_of(pass, struct cut_read, pass);
     uint32_t piece_bytes = r->request.bytes * CUT_PIECE_CHUNKS;
-    struct record_chunk chunk;
-    record_chunk_init(&chunk);
-    enum status status = frozen_group_read(&r->group, &r->request, &chunk);
-    struct decoder left = decoder_of(buf_bytes(&chunk.records));
+    if (r->chunk.records.size == 0) {
+        enum status status = frozen_group_read(&r->group, &r->request, &r->chunk);
+        if (status != STATUS_OK) {
+            return status;
+        }
+    }
+    struct cut_reply reply = r->chunk.reply;
+    struct decoder left = decoder_of(buf_bytes(&r->chunk.records));
     (void)decode_bytes(&left, r->request.at.offset);
     if (left.rest.size > piece_bytes) {
         left.rest.size = piece_bytes;
-        chunk.reply.next = r->request.at;
-        chunk.reply.next.offset += piece_bytes;
+        reply.next = r->request.at;
+        reply.next.offset += piece_bytes;
     }
-    if (status == STATUS_OK) {
-        cut_reply_append(&r->reply, &chunk.reply);
-        buf_append_bytes(&r->reply, left.rest);
+    cut_reply_append(&r->reply, &reply);
+    buf_append_bytes(&r->reply, left.rest);
+    if (reply.next.offset == 0) {
+        buf_clear(&r->chunk.records, 0);
     }
-    record_chunk_deinit(&chunk);
-    return status;
+    return STATUS_OK;
 }
 
 static void read_destroy(struct cut_read *r)
 {
     r->cuts->read_count--;
     list_remove(&r->link);
+    record_chunk_deinit(&r->chunk);
     buf_deinit(&r->reply);
     buf_deinit(&r->encoded);
     mem_free(r);
@@ -382,6 +389,7 @@ bool cuts_read(struct cuts *c, struct bytes request, const struct cut_asker *ask
     r->asker = *asker;
     r->first_id = asker->correlation_id;
     r->pass = (struct store_visit){.run = read_piece, .done = on_read};
+    record_chunk_init(&r->chunk);
     buf_init(&r->reply, BUF_UNBOUNDED);
     list_append(&c->reads, &r->link);
     c->read_count++;

@@ -310,6 +310,59 @@ TEST(a_section_is_sent_within_a_window_until_it_is_cancelled)
     end();
 }
 
+static const struct store_engine_ops *plain_ops;
+static unsigned scans;
+
+static enum status count_scan(struct store_engine *e,
+                              const struct store_scan *scan,
+                              struct omap *out_rows,
+                              bool *out_is_end)
+{
+    scans++;
+    return plain_ops->read_range(e, scan, out_rows, out_is_end);
+}
+
+static void on_piece(const struct cut_asker *asker, struct bytes reply)
+{
+    struct decoder d = decoder_of(reply);
+    (void)asker, (void)cut_reply_decode(&d);
+    buf_append_bytes(&w.text, d.rest);
+    w.answers++;
+}
+
+TEST(a_large_record_is_read_once_for_all_its_pieces)
+{
+    static char values[2][1000];
+    uint64_t window = MIB;
+    begin();
+    for (size_t i = 0; i + 1 < sizeof values[0]; i++) {
+        values[0][i] = (char)('a' + i % 23);
+        values[1][i] = (char)('A' + i % 23);
+    }
+    put("b", values[0], 1);
+    put("a", values[1], 1);
+    freeze(first);
+    plain_ops = w.store.engine->ops;
+    struct store_engine_ops ops = *plain_ops;
+    ops.read_range = count_scan;
+    w.store.engine->ops = &ops;
+    buf_clear(&w.key, MIB);
+    cut_request_append(&w.key, &(struct cut_request){first, .bytes = 20});
+    CHECK(cuts_read(w.cuts,
+                    buf_bytes(&w.key),
+                    &(struct cut_asker){on_piece, link_window_bytes, &window, 100, 2}));
+    (void)bytes_after_a_while();
+    struct bytes rest = buf_bytes(&w.text);
+    for (size_t i = 0; i < 2; i++) {
+        struct backup_record r;
+        CHECK_EQ(backup_record_take(&rest, &r), STATUS_OK);
+        CHECK(bytes_equal_text(r.object.value, values[i]));
+    }
+    CHECK(rest.size == 0 && w.answers > 20);
+    CHECK_EQ(scans, 2u);
+    end();
+}
+
 TEST(sections_that_nobody_takes_give_way)
 {
     uint64_t window = 0;
