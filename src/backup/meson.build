@@ -4,6 +4,7 @@ backup_lib = static_library(
         'catalog.c',
         'chain.c',
         'feed.c',
+        'flush.c',
         'frames.c',
         'manifest.c',
         'ports.c',

@@ -9,6 +9,7 @@
 
 #include "backup/catalog.h"
 #include "backup/feed.h"
+#include "backup/flush.h"
 #include "backup/settings.h"
 #include "base/level.h"
 #include "base/mem.h"
@@ -112,8 +113,11 @@ static enum status check_no_users(struct restore *r)
 {
     struct backup_catalog catalog;
     enum status s = backup_catalog_read(r->link, &catalog, NULL);
-    if (s == STATUS_OK && catalog.users > 0) {
-        return error_set(&r->link->error, STATUS_EXISTS, "the cluster is not empty: it has users");
+    if (s == STATUS_OK && catalog.users > 0 && !r->options->flushes) {
+        return error_set(&r->link->error,
+                         STATUS_EXISTS,
+                         "the cluster is not empty: it has users; with --flush those of the backup "
+                         "replace them");
     }
     return s;
 }
@@ -196,6 +200,24 @@ static enum status begin(struct restore *r)
         return aborted == STATUS_OK ? s : aborted;
     }
     r->number = order->number;
+    return s;
+}
+
+/* Nothing is deleted for a backup that would be refused afterwards. */
+static enum status try_fit(struct restore *r)
+{
+    enum status s = check_fit(r);
+    return s == STATUS_OK ? check_room(r) : s;
+}
+
+static enum status flush(struct restore *r)
+{
+    struct flush_options options = {r->id, r->options->note, PATIENCE_MS, .takes_tree = true};
+    enum status s = persist(r, try_fit);
+    s = s == STATUS_OK ? backup_flush(r->link, &options) : s;
+    if (s == STATUS_OK && r->summary->counts.records[BACKUP_USERS] > 0) {
+        r->options->note("the users of the backup will replace those of the cluster");
+    }
     return s;
 }
 
@@ -294,13 +316,19 @@ static enum status explain(struct restore *r, enum status s)
     const struct error cause = *error;
     enum client_error kind = client_last_error(r->link, s);
     if (kind == CLIENT_NOT_EMPTY) {
-        return error_set(error, STATUS_EXISTS, "%s", cause.text + strlen("NOTEMPTY "));
+        return error_set(error,
+                         STATUS_EXISTS,
+                         "%s; %s",
+                         cause.text + strlen("NOTEMPTY "),
+                         backup_flush_advice(r->options->flushes));
     }
     if (kind == CLIENT_LOADED) {
         return error_set(error,
                          STATUS_EXISTS,
-                         "the cluster is not empty: this backup was restored into it completely, "
-                         "and it has been in use since");
+                         "%s. This backup was restored into it completely, "
+                         "and it has been in use since; %s",
+                         cause.text + strlen("LOADED "),
+                         backup_flush_advice(r->options->flushes));
     }
     if (kind == CLIENT_NO_SPACE) {
         return error_set(error,
@@ -396,6 +424,7 @@ enum status backup_restore(struct client_link *link,
                    get_u64_be(r->summary->id),
                    get_u64_be(r->summary->id + sizeof(uint64_t)));
     enum status s = check_files(r);
+    s = s == STATUS_OK && options->flushes ? flush(r) : s;
     s = s == STATUS_OK ? persist(r, try_restore) : s;
     s = s == STATUS_OK ? s : explain(r, s);
     *out_result = (struct restore_result){r->feed.sent_bytes, r->lock_delay_ms, r->was_complete};

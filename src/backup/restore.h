@@ -15,6 +15,8 @@ struct restore_options {
     uint32_t batch_bytes;   /* of records in one command; 0 selects the default */
     bool accepts_loss;      /* Slots that no file has stay empty. */
     bool keeps_settings;    /* The cluster keeps its own, whatever the backup has. */
+    bool flushes;           /* The cluster is emptied first, and may have users. */
+    void (*note)(const char *line); /* is needed only for that */
 };
 
 struct restore_result {

@@ -62,6 +62,9 @@ enum status options_parse_restore(struct command_line *line, struct options_rest
     if (o->aborts && o->files.count > 0) {
         return options_refuse(&line->error, "--abort takes no FILE");
     }
+    if (o->flushes && o->files.count == 0) {
+        return options_refuse(&line->error, "--flush needs a FILE");
+    }
     if (o->opens && (o->aborts || o->files.count > 0)) {
         return options_refuse(&line->error, "--open takes neither a FILE nor --abort");
     }
@@ -144,6 +147,11 @@ static enum status settle_source(const struct parser *p,
         return options_refuse(
             error,
             "--accept-loss keeps the copy, and --replace overwrites it; give only one");
+    }
+    if (o->flushes && o->switches) {
+        return options_refuse(error,
+                              "a switch that is repeated must delete nothing; give --flush only to "
+                              "the run without --switch");
     }
     if (o->replaces && o->follow == NULL) {
         return options_refuse(error, "--replace needs --follow");

@@ -35,6 +35,7 @@ struct options_restore {
     uint32_t lock_delay_ms;
     bool accepts_loss;
     bool keeps_settings;
+    bool flushes;
     bool aborts;
     bool opens;
 };
@@ -68,6 +69,7 @@ struct options_import {
     bool switches;
     bool accepts_loss;
     bool replaces;
+    bool flushes;
 };
 
 /* `dougong export BACKUP... FILE.rdb` */

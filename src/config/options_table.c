@@ -613,6 +613,9 @@ const struct option options_restore_table[] = {
              "that is in force, and 0 lifts it"},
     {"--accept-loss", NULL, OPTION_FLAG, offsetof(struct options_restore, accepts_loss),
      .help = "go on even if a rescued or partial backup lacks some slots."},
+    {"--flush", NULL, OPTION_FLAG, offsetof(struct options_restore, flushes),
+     .help = "first delete all keys, functions, marks, named locks and znodes of the cluster, as\n"
+             "after a rehearsal. The backup's users replace the cluster's."},
     {"--keep-settings", NULL, OPTION_FLAG, offsetof(struct options_restore, keeps_settings),
      .help = "leave the cluster its own settings, such as maxmemory, instead of the backup's."},
     {"--catalog-from", "FILE", OPTION_TEXT, offsetof(struct options_restore, catalog_from),
@@ -658,6 +661,9 @@ const struct option options_rescue_table[] = {
 const struct option options_import_table[] = {
     {"--skip", NULL, OPTION_FLAG, offsetof(struct options_import, skips),
      .help = "leave out what cannot be stored, instead of stopping."},
+    {"--flush", NULL, OPTION_FLAG, offsetof(struct options_import, flushes),
+     .help = "first delete all keys, functions, marks and named locks of the cluster, as after a\n"
+             "rehearsal. With --zookeeper, delete its znodes instead."},
     {"--follow", "HOST:PORT", OPTION_TEXT, offsetof(struct options_import, follow),
      .help = "instead of reading files, follow this running Redis as a replica. A URL such as\n"
              "rediss://USER:PASSWORD@HOST:PORT works too."},

@@ -26,6 +26,46 @@ uint64_t loading_report_count(const struct loading_report *r)
     return count;
 }
 
+uint64_t loading_report_keys(const struct loading_report *r)
+{
+    uint64_t count = 0;
+    for (unsigned i = 0; i < LIMIT_DATABASES; i++) {
+        count += r->keys[i];
+    }
+    return count;
+}
+
+void loading_report_add(struct loading_report *sum, const struct loading_report *r)
+{
+    sum->leases += r->leases;
+    for (unsigned i = 0; i < DATABASES_STORED; i++) {
+        sum->keys[i] += r->keys[i];
+    }
+}
+
+void loading_report_describe(const struct loading_report *r,
+                             const struct loading_order *order,
+                             bool has_functions,
+                             struct buf *out)
+{
+    const char *tree = loading_is_restore(order) ? "znodes" : "an unfinished import from ZooKeeper";
+    const struct {
+        bool is_there;
+        const char *name;
+    } kinds[] = {
+        {r->keys[DATABASE_ZNODES] > 0, tree},
+        {loading_report_keys(r) > 0, "keys"},
+        {has_functions, "functions"},
+        {r->keys[DATABASE_MARKS] > 0, "marks of FENCEMIN"},
+        {r->leases > 0, "named locks"},
+    };
+    for (size_t i = 0, start = out->size; i < COUNT_OF(kinds); i++) {
+        if (kinds[i].is_there) {
+            buf_printf(out, "%s%s", out->size > start ? ", " : "", kinds[i].name);
+        }
+    }
+}
+
 /* ---- orders ---------------------------------------------------------------------------------- */
 
 void loading_order_append(struct buf *out, const struct loading_order *o)

@@ -10,6 +10,9 @@
  * to load until one has ENDED. A load of the id LOAD_ID_AWAITED begins or ends the wait: it only
  * proves the cluster empty, and always goes through REFUSING (LOAD-12).
  *
+ * A *flush*, the load of the id LOAD_ID_FLUSH, goes the same way. But groups close for it whatever
+ * they hold, so its abort empties the cluster (LOAD-13).
+ *
  * The bytes are in docs/internals/disk-format.md.
  */
 #ifndef FORMAT_LOADING_H
@@ -29,6 +32,7 @@
 /* With this pass a node changes the users for itself, as --requirepass makes it do. */
 #define LOAD_PASS_OF_NODE UINT16_MAX
 #define LOAD_ID_AWAITED "awaiting-restore"
+#define LOAD_ID_FLUSH "flushing-for-a-load"
 #define LOAD_HAS_ENDED "ERR the load of this connection has ended"
 
 /* These numbers are stored, so only append to them. */
@@ -173,10 +177,24 @@ static inline struct bytes loading_id(const struct loading_order *o)
     return bytes_of(o->id, o->id_size);
 }
 
+static inline bool loading_is_flush(const struct loading_order *o)
+{
+    return bytes_equal_text(loading_id(o), LOAD_ID_FLUSH);
+}
+
 /* An id is printable ASCII, because errors and INFO show it. */
 bool loading_id_is_valid(struct bytes id);
 /* Returns the number of keys, marks and leases. */
 uint64_t loading_report_count(const struct loading_report *r);
+/* Returns the number of keys in the databases that clients can select. */
+uint64_t loading_report_keys(const struct loading_report *r);
+/* Adds the keys, marks and leases of a report to those of the sum. */
+void loading_report_add(struct loading_report *sum, const struct loading_report *r);
+/* Appends the names of all kinds of things that keep the load of this order from beginning. */
+void loading_report_describe(const struct loading_report *r,
+                             const struct loading_order *order,
+                             bool has_functions,
+                             struct buf *out);
 
 /* Each decoder fails for bytes that its encoder cannot have written. */
 void loading_order_append(struct buf *out, const struct loading_order *o);

@@ -237,18 +237,22 @@ static void confirm_earlier_run(struct traversal *p, const struct import_dump *d
 {
     struct target *t = p->target;
     uint64_t keys = 0;
+    const struct error refusal = t->error;
     t->error.code = STATUS_OK;
     for (unsigned d = 0; d < LIMIT_DATABASES; d++) {
         keys += target_ask_number(t, d, (const char *[]){"DBSIZE", NULL});
     }
     if (walk(p, dumps, count, count_lasting) && keys >= p->keys && keys > 0) {
-        target_note(t, "an earlier run has completed this import, so nothing was changed");
+        target_note(t,
+                    "an earlier run has completed this import, so nothing was changed; what "
+                    "clients have written since stays, unless you repeat the import with --flush");
         return;
     }
     (void)target_fail(t,
                       "an earlier run has completed this import, but the cluster has only %" PRIu64
-                      " keys now; to repeat it, first send FLUSHALL and FUNCTION FLUSH",
-                      keys);
+                      " keys now; %s",
+                      keys,
+                      refusal.text);
 }
 
 enum status import_dumps(const struct import_options *options,

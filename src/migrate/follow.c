@@ -342,9 +342,9 @@ enum status import_follow(const struct import_options *options,
         target_note(t, "%s", t->error.text);
         t->error.code = STATUS_OK;
     } else if (t->error.code == STATUS_EXISTS) {
-        (void)error_set(&t->error,
-                        STATUS_EXISTS,
-                        "an earlier run has made the switch: the cluster is open, and not empty");
+        (void)error_wrap(&t->error,
+                         STATUS_EXISTS,
+                         "an earlier run has made the switch, so the cluster is open");
     }
     for (uint32_t i = 0; i < IMPORT_MASTERS_MAX; i++) {
         disconnect(f, i);

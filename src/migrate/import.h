@@ -17,6 +17,7 @@ struct import_options {
     bool skips;
     bool accepts_loss; /* The switch does without masters that are lost. */
     bool replaces;     /* A master that may lack writes of the copy still overwrites it. */
+    bool flushes;      /* The cluster is emptied first. */
 };
 
 struct import_dump {

@@ -21,6 +21,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "backup/flush.h"
 #include "backup/settings.h"
 #include "base/mem.h"
 #include "command/keys/scan.h"
@@ -367,11 +368,28 @@ bool target_has_room(struct target *t, uint64_t bytes)
     return settle(t, persist(t, attempt_room, &bytes));
 }
 
+/* A cluster that is not empty says what it holds. */
+static enum status attempt_begin(struct target *t, void *context)
+{
+    struct bytes reply = {0};
+    (void)context;
+    send_words(t, WORDS("DOUGONG", "LOAD", "BEGIN", t->id));
+    enum status s = receive(t, 1, &reply);
+    struct resp_value v = value_of(s != STATUS_IO ? reply : (struct bytes){0});
+    if (client_error_of(&v) == CLIENT_NOT_EMPTY || client_error_of(&v) == CLIENT_LOADED) {
+        return error_advise(&t->link->error, s, backup_flush_advice(t->options->flushes));
+    }
+    return s;
+}
+
 bool target_begin(struct target *t, const char *id)
 {
-    struct bytes reply;
+    struct flush_options flush = {.id = id, .note = t->options->note, .patience_ms = PATIENCE_MS};
     t->id = id;
-    t->is_loading = target_ask(t, 0, WORDS("DOUGONG", "LOAD", "BEGIN", id), &reply);
+    if (target_is_good(t) && t->options->flushes && backup_flush(t->link, &flush) != STATUS_OK) {
+        return target_fail(t, "%s", t->link->error.text);
+    }
+    t->is_loading = settle(t, persist(t, attempt_begin, NULL));
     return t->is_loading;
 }
 

@@ -1,5 +1,4 @@
 /* `dougong import` fills a cluster from dumps, a running Redis or a ZooKeeper. */
-#include <stdio.h>
 #include <sys/random.h>
 
 #include "base/assert.h"
@@ -12,13 +11,6 @@
 #include "verbs/progress.h"
 #include "verbs/usage.h"
 #include "verbs/verbs.h"
-
-static void note(const char *line)
-{
-    progress_end();
-    (void)puts(line);
-    (void)fflush(stdout);
-}
 
 static void show_progress(const char *label, struct bytes dump, uint64_t offset)
 {
@@ -52,11 +44,12 @@ static int run(const struct options_import *o, struct asker *cluster, struct ask
     struct link link;
     struct replication_source source;
     struct import_options import = {.link = &link.port,
-                                    .note = note,
+                                    .note = progress_note,
                                     .progress = show_progress,
                                     .skips = o->skips,
                                     .accepts_loss = o->accepts_loss,
-                                    .replaces = o->replaces};
+                                    .replaces = o->replaces,
+                                    .flushes = o->flushes};
     int failed = getentropy(&import.run, sizeof import.run);
     ensure(failed == 0);
     link_init(&link, cluster, "importing");

@@ -119,3 +119,10 @@ void progress_end(void)
     bar.label = NULL;
     bar.is_drawn = false;
 }
+
+void progress_note(const char *line)
+{
+    progress_end();
+    (void)puts(line);
+    (void)fflush(stdout);
+}

@@ -11,6 +11,8 @@
 void progress_show(const char *label, uint64_t done, uint64_t total);
 /* Erases the bar, if there is one. Call it before anything else is printed. */
 void progress_end(void);
+/* Ends the display, and prints a line to standard output at once. */
+void progress_note(const char *line);
 
 struct progress_size {
     char text[32];

@@ -57,6 +57,8 @@ static enum status restore(const struct options_restore *o,
         .lock_delay_ms = o->lock_delay_ms,
         .accepts_loss = o->accepts_loss,
         .keeps_settings = o->keeps_settings,
+        .flushes = o->flushes,
+        .note = progress_note,
     };
     struct restore_result result;
     struct input_chain in;

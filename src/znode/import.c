@@ -75,12 +75,17 @@ static void clear(struct znode_call *call, uint64_t run)
     buf_deinit(&value);
 }
 
-static bool begin(struct znode_call *call, uint64_t run, bool has_sessions, struct buf *reply)
+static bool begin(struct znode_call *call,
+                  const struct znode_step *step,
+                  bool has_sessions,
+                  struct buf *reply)
 {
+    uint64_t run = step->run;
     if (call->summary.import == run) {
         return answer(reply, NULL);
     }
-    if (call->summary.import == 0 && call->summary.nodes > ZNODE_BUILT_IN) {
+    if (step->kind == ZNODE_STEP_BEGIN && call->summary.import == 0 &&
+        call->summary.nodes > ZNODE_BUILT_IN) {
         return answer(reply, "NOTEMPTY the cluster has znodes already");
     }
     if (has_sessions) {
@@ -197,8 +202,8 @@ bool znode_import(struct znode_call *call,
     if (has_ended) {
         return answer(out_reply, step->kind == ZNODE_STEP_OPEN ? NULL : "ERR the import has ended");
     }
-    if (step->kind == ZNODE_STEP_BEGIN) {
-        return begin(call, step->run, has_sessions, out_reply);
+    if (step->kind == ZNODE_STEP_BEGIN || step->kind == ZNODE_STEP_FLUSH) {
+        return begin(call, step, has_sessions, out_reply);
     }
     if (call->summary.import != step->run) {
         return answer(out_reply, ZNODE_IMPORT_IS_OVER);

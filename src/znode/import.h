@@ -18,6 +18,7 @@ enum znode_step_kind {
     ZNODE_STEP_COMPARE = 3,
     ZNODE_STEP_OPEN = 4,
     ZNODE_STEP_ABORT = 5, /* gives any run up */
+    ZNODE_STEP_FLUSH = 6, /* works like BEGIN, but also drops the znodes of clients */
     ZNODE_STEP_END
 };
 

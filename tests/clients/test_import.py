@@ -74,7 +74,7 @@ def test_nothing_is_lost_or_overwritten_in_silence() -> None:
     check_eq(call(node, "MGET", "twice", "{twice}"), [b"1", b"2"], "the first file wins")
     Import(cluster, *dumps, "--skip").ends("nothing was changed")
     call(node, "FLUSHALL")
-    Import(cluster, *dumps, "--skip").ends("only 0 keys", "FUNCTION FLUSH", status=1)
+    Import(cluster, *dumps, "--skip").ends("only 0 keys", "has functions", status=1)
     call(node, "FUNCTION", "FLUSH")
     Import(cluster, *dumps, "--skip").ends("keys: 3")
 

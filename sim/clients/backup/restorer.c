@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "backup/flush.h"
 #include "backup/restore.h"
 #include "sim/clients/connection.h"
 #include "sim/clients/values.h"
@@ -186,6 +187,31 @@ static void clear_the_way(struct restorer *r)
     (void)tool_ask(t, bytes_of_text(OUTSIDER_SELECT "FLUSHDB\n"), 2);
 }
 
+static void ignore_note(const char *line)
+{
+    (void)line;
+}
+
+/* Leaves keys in several groups, and has a flush delete them. */
+static void rehearse(struct restorer *r)
+{
+    struct tool *t = &r->tool;
+    struct flush_options options = {"", ignore_note, PATIENCE_MS, prng_chance(&t->prng, 500)};
+    bool is_written =
+        tool_is_served(tool_ask(t, bytes_of_text(OUTSIDER_SELECT "MSET a 1 b 1 c 1 d 1\n"), 2));
+    enum status s = STATUS_IO;
+    while (s != STATUS_OK && s != STATUS_UNSUPPORTED && !tool_must_end(t)) {
+        tool_sleep(t, prng_below(&t->prng, GAP_US_MAX));
+        s = backup_flush(&t->link, &options);
+    }
+    if (s == STATUS_OK && is_written) {
+        struct bytes told = tool_insist(t, bytes_of_text(OUTSIDER_SELECT "DBSIZE\n"), 2);
+        if (tool_is_served(told) && !bytes_equal_text(told, "+OK\r\n:0\r\n")) {
+            world_fail(t->world, "a flush has left keys");
+        }
+    }
+}
+
 static enum status restore_once(struct restorer *r, const struct restore_options *options)
 {
     struct tool *t = &r->tool;
@@ -212,6 +238,9 @@ static void run(void *ctx)
         .lock_delay_ms = prng_below(&t->prng, LOCK_DELAY_MS_MAX),
         .patience_ms = PATIENCE_MS,
     };
+    if (prng_chance(&t->prng, 300)) {
+        rehearse(r);
+    }
     if (backup_file_read(r->file, t, &r->image)) {
         tool_start(&r->outsider, run_outsider, r);
     }
@@ -283,6 +312,8 @@ static void run_last(void *ctx)
             tool_sleep(&r->tool, SECOND_US);
         }
     }
+    /* This is a flush from before the restore that arrives late. */
+    (void)tool_ask(&r->tool, bytes_of_text("DOUGONG LOAD FLUSH 0\n"), 1);
     backup_compare(&r->image, &r->tool, OUTSIDER_DATABASE);
     compare_new_backup(r);
     relay_try(&r->old->relay, &r->tool, r->file->steps);

@@ -107,6 +107,8 @@ static const char *const help_lines[] = {
     "    Freeze all groups at one moment, and read them, for `dougong backup`.",
     "LOAD BEGIN|END|ABORT <id>",
     "    Close an empty cluster to all other clients; open it; empty and open it.",
+    "LOAD FLUSH <number> [ZNODES]",
+    "    Empty the cluster for a load, if its latest one has this number.",
     "LOAD OPEN",
     "    Let clients into a cluster that awaits a restore.",
     "LOAD DELAY <milliseconds>",
@@ -341,7 +343,7 @@ static const struct command dougong_subcommands[] = {
                    AUDIT_ALWAYS,
                    -3,
                    "<BEGIN id [floor:int [time:time]] | END id [lock-delay:int] | ABORT [id] "
-                   "| OPEN | DELAY ms:int | STATE>",
+                   "| FLUSH number:int [ZNODES] | OPEN | DELAY ms:int | STATE>",
                    "Closes an empty cluster to other clients, or opens it again"),
     {
         .name = "fill",

@@ -164,7 +164,8 @@ static bool insist(struct catalog_routine *routine,
     routine_renew(routine);
     bool is_good = decode_report(routine, value->text, &report);
     while (is_good && !has_followed(&report.state, order)) {
-        is_good = (order->phase != LOAD_LOADING || loading_report_count(&report) == 0) &&
+        is_good = (order->phase != LOAD_LOADING || loading_is_flush(order) ||
+                   loading_report_count(&report) == 0) &&
                   pause_for_retry(routine) &&
                   ask(routine, group, COMMAND_ID_LOADSTEP, order, &report);
     }
@@ -186,6 +187,10 @@ static bool tell_groups(struct catalog_routine *routine,
 
 static bool close_groups(struct catalog_routine *routine, struct loading_state *state)
 {
+    if (loading_is_flush(&state->order)) {
+        return tell_groups(routine, state->order, LOAD_LOADING) &&
+               decide(routine, state, LOAD_REFUSING);
+    }
     if (!routine_read_libraries(routine)) {
         return false;
     }
@@ -216,8 +221,9 @@ static bool open_groups(struct catalog_routine *routine,
                         struct loading_state *state,
                         enum loading_phase phase)
 {
+    bool empties = state->order.phase == LOAD_ABORTING || loading_is_flush(&state->order);
     return tell_groups(routine, state->order, phase) &&
-           (state->order.phase != LOAD_ABORTING || routine_flush_libraries(routine)) &&
+           (!empties || routine_flush_libraries(routine)) &&
            routine_ask_metadata(routine, COMMAND_ID_DEL, STAGED_KEY, (struct bytes[2]){{0}}) &&
            decide(routine, state, phase);
 }
@@ -456,16 +462,19 @@ static bool read_number(struct catalog_routine *routine,
            routine_fail(routine, "ERR value is not an integer or out of range");
 }
 
-/* Ends the round at a group that is not empty, whose report it leaves in the context. */
-static bool is_empty_group(struct catalog_routine *routine,
-                           uint32_t group,
-                           const struct resp_value *value,
-                           void *context)
+/* Adds what a group holds to the report in the context. */
+static bool add_contents(struct catalog_routine *routine,
+                         uint32_t group,
+                         const struct resp_value *value,
+                         void *context)
 {
-    struct loading_report *report = context;
+    struct loading_report report;
     (void)group;
-    return decode_report(routine, value->text, report) && report->keys[DATABASE_ZNODES] == 0 &&
-           loading_report_count(report) == 0;
+    if (!decode_report(routine, value->text, &report)) {
+        return false;
+    }
+    loading_report_add(context, &report);
+    return true;
 }
 
 /*
@@ -476,37 +485,64 @@ static bool looks_empty(struct catalog_routine *routine,
                         const struct loading_state *state,
                         const struct loading_order *order)
 {
-    struct loading_report report = {0};
+    struct loading_report sum = {0};
     struct loading_state now;
-    if (!routine_read_libraries(routine)) {
+    if (!routine_read_libraries(routine) ||
+        !send_to_each(routine, COMMAND_ID_LOADLOOK, order, add_contents, &sum)) {
         return false;
     }
-    const char *found = routine->catalog->libraries.names.count > 0 ? "functions" : NULL;
-    if (found == NULL &&
-        !send_to_each(routine, COMMAND_ID_LOADLOOK, order, is_empty_group, &report)) {
-        if (routine->out.size > 0 || routine->catalog->is_stopped) {
-            return false;
-        }
-        if (report.keys[DATABASE_ZNODES] > 0) {
-            found = loading_is_restore(order) ? "znodes" : "an unfinished import from ZooKeeper";
-        } else if (loading_report_count(&report) > report.leases + report.keys[DATABASE_MARKS]) {
-            found = "keys";
-        } else {
-            found = report.leases > 0 ? "named locks" : "marks of FENCEMIN";
-        }
-    }
-    if (found != NULL && !read_state(routine, &now)) {
-        return false;
-    }
-    if (found == NULL || now.order.number != state->order.number) {
+    bool has_functions = routine->catalog->libraries.names.count > 0;
+    bool has_ended = state->order.phase == LOAD_ENDED && is_named(routine, state);
+    if (!has_functions && loading_report_count(&sum) == 0) {
         return true;
     }
-    if (state->order.phase == LOAD_ENDED && is_named(routine, state)) {
-        return routine_fail(routine,
-                            "LOADED the cluster is not empty: this load has ended already");
+    if (!read_state(routine, &now)) {
+        return false;
     }
-    resp_write_errorf(&routine->out, "NOTEMPTY the cluster is not empty: it has %s", found);
+    if (now.order.number != state->order.number) {
+        return true;
+    }
+    struct buf found = buf_empty(KIB);
+    loading_report_describe(&sum, order, has_functions, &found);
+    resp_write_errorf(&routine->out,
+                      "%s: it has %.*s",
+                      has_ended ? "LOADED the cluster is not empty"
+                                : "NOTEMPTY the cluster is not empty",
+                      (int)found.size,
+                      (const char *)found.data);
+    buf_deinit(&found);
     return false;
+}
+
+/* FLUSH number [ZNODES] names the latest load, so that it cannot empty a later one (LOAD-13). */
+static void flush(struct catalog_routine *routine)
+{
+    struct loading_state state;
+    uint64_t latest = 0;
+    if (*routine->catalog->options.level < LEVEL_HOSTS) {
+        resp_write_error(&routine->out, "ERR this works once all nodes are upgraded");
+        return;
+    }
+    if (!read_number(routine, 3, UINT32_MAX, &latest) || !read_settled(routine, &state)) {
+        return;
+    }
+    if (state.order.number == latest && !loading_is_closed(&state)) {
+        state.order = (struct loading_order){
+            .floor = routine->arg_count > 4 ? 1 : 0,
+            .number = state.order.number + 1,
+            .is_awaited = loading_awaits(&state),
+            .id_size = sizeof LOAD_ID_FLUSH - 1,
+            .id = LOAD_ID_FLUSH,
+        };
+        if (!decide(routine, &state, LOAD_CLOSING) || !settle(routine, &state)) {
+            return;
+        }
+    }
+    if (state.order.number == latest + 1 && loading_is_flush(&state.order)) {
+        resp_write_simple(&routine->out, "OK");
+    } else {
+        resp_write_error(&routine->out, "NOTEMPTY another restore or import has begun meanwhile");
+    }
 }
 
 /* BEGIN id [floor time] */
@@ -720,7 +756,8 @@ void catalog_load(struct catalog_routine *routine)
         resp_write_errorf(&routine->out,
                           "ERR the id of a load has 1 to %u printable characters",
                           LOAD_ID_BYTES_MAX);
-    } else if (routine->arg_count > 3 && bytes_equal_text(routine->args[3], LOAD_ID_AWAITED)) {
+    } else if (routine->arg_count > 3 && (bytes_equal_text(routine->args[3], LOAD_ID_AWAITED) ||
+                                          bytes_equal_text(routine->args[3], LOAD_ID_FLUSH))) {
         resp_write_error(&routine->out, "ERR this id is reserved");
     } else if (is_form(routine, "open", 3, 3)) {
         stop_awaiting(routine);
@@ -730,6 +767,9 @@ void catalog_load(struct catalog_routine *routine)
         conclude(routine, LOAD_ENDING, LOAD_ENDED);
     } else if (is_form(routine, "abort", 3, 4)) {
         conclude(routine, LOAD_ABORTING, LOAD_ABORTED);
+    } else if (is_form(routine, "flush", 4, 5) &&
+               (routine->arg_count == 4 || bytes_equal_nocase(routine->args[4], "znodes"))) {
+        flush(routine);
     } else if (is_form(routine, "delay", 4, 4)) {
         shorten_delay(routine);
     } else if (is_form(routine, "state", 3, 3)) {

@@ -5,6 +5,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "backup/flush.h"
 #include "base/crc.h"
 #include "base/escape.h"
 #include "base/glob.h"
@@ -20,7 +21,6 @@
 #define BATCH_NAMES 1024u
 #define BATCH_BYTES (256u * KIB)
 #define STEPS_MAX 64u
-#define OBSTACLES_SHOWN 20u
 #define PATH_SHOWN_BYTES 100u
 /* The cluster keeps its own /zookeeper/config and /zookeeper/quota. */
 #define OWN_NODES 2u
@@ -241,7 +241,7 @@ static enum status leave_out(struct copy *c, struct bytes path, const char *obst
     if (znode_is_built_in(path)) {
         return error_set(&c->link->error, STATUS_INVALID, "%s %s", shown(c, path), obstacle);
     }
-    if (c->step.kind == 0 && (c->obstacles < OBSTACLES_SHOWN || c->options->skips)) {
+    if (c->step.kind == 0) {
         note(c, "%s%s %s", c->options->skips ? "left out: " : "", shown(c, path), obstacle);
     }
     c->obstacles++;
@@ -303,6 +303,23 @@ static enum status walk(struct copy *c, enum znode_step_kind kind)
                                                    : refuse_change(c, bytes_of_text("the tree"));
 }
 
+static enum status close_tree(struct copy *c)
+{
+    bool flushes = c->options->flushes;
+    enum status s = take_step(c, flushes ? ZNODE_STEP_FLUSH : ZNODE_STEP_BEGIN);
+    enum client_error kind = client_last_error(c->link, s);
+    if (kind == CLIENT_NOT_EMPTY) {
+        return error_advise(&c->link->error, s, backup_flush_advice(flushes));
+    }
+    if (flushes && kind == CLIENT_BAD_COMMAND) {
+        return error_advise(&c->link->error, s, "--flush works once all nodes are upgraded");
+    }
+    if (flushes && s == STATUS_OK) {
+        note(c, "--flush has deleted all znodes of the cluster");
+    }
+    return s;
+}
+
 static enum status fill(struct copy *c)
 {
     enum status s = walk(c, ZNODE_STEP_LOAD);
@@ -330,7 +347,7 @@ enum status import_znodes(const struct import_options *o, struct walk_source *so
     enum status s = c.link->connect(c.link);
     s = s == STATUS_OK ? walker_connect(&c.walker) : s;
     s = s == STATUS_OK ? survey(&c) : s;
-    s = s == STATUS_OK ? take_step(&c, ZNODE_STEP_BEGIN) : s;
+    s = s == STATUS_OK ? close_tree(&c) : s;
     s = s == STATUS_OK ? fill(&c) : s;
     for (; c.answered < c.queued; c.answered++) {
         buf_deinit(&c.steps[c.answered % STEPS_MAX].encoded);

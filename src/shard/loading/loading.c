@@ -235,11 +235,19 @@ static void enter(struct shard *s, const struct loading_order *order)
     s->state.load.has_writes = false;
 }
 
+static bool is_flush(const struct shard *s, const struct loading_order *order)
+{
+    return s->state.level >= LEVEL_HOSTS && loading_is_flush(order);
+}
+
 static void close_if_empty(struct shard *s, const struct loading_order *order)
 {
     struct loading_report report = report_of(s, 0, false);
-    if (loading_report_count(&report) > 0 || has_open_votes(s)) {
+    if ((loading_report_count(&report) > 0 && !is_flush(s, order)) || has_open_votes(s)) {
         return;
+    }
+    if (loading_report_count(&report) > 0) {
+        reached("load: a group with keys closes for a flush");
     }
     enter(s, order);
     if (s->options.group == 0) {
@@ -268,7 +276,7 @@ static void end(struct shard *s, const struct loading_order *order)
     }
 }
 
-/* The group was empty when it closed, so all that it reports is the load's. */
+/* All that the group reports is the load's, or is what a flush is to delete. */
 static void empty_and_open(struct shard *s, const struct loading_order *order)
 {
     struct view *view = &s->apply.view.base;
@@ -330,7 +338,7 @@ enum status shard_loading_step(struct shard *s, const struct command_call *call)
 {
     struct loading_order order = order_of(call);
     bool tree_obstructs = false;
-    if (order.phase == LOAD_LOADING &&
+    if (order.phase == LOAD_LOADING && !is_flush(s, &order) &&
         !shard_znodes_obstruct(s, call->view, &order, &tree_obstructs)) {
         return shard_apply_stopped(s);
     }

@@ -1,6 +1,7 @@
 /* This file applies `DOUGONG ZNODES key step`. Its key routes it, and makes it wait for a cut. */
 #include "znode/import.h"
 
+#include "base/level.h"
 #include "protocol/resp_writer.h"
 #include "shard/znodes/parts.h"
 #include "znode/acl.h"
@@ -9,7 +10,8 @@ enum status shard_znodes_import(struct shard *s, const struct command_call *call
 {
     struct znode_step step;
     if (!bytes_equal_text(call->args[2], ZNODE_SUMMARY_KEY) || s->options.group != ZK_GROUP ||
-        !znode_step_decode(call->args[3], &step)) {
+        !znode_step_decode(call->args[3], &step) ||
+        (step.kind == ZNODE_STEP_FLUSH && s->state.level < LEVEL_HOSTS)) {
         resp_write_error(call->reply, "ERR the step of the import is malformed");
         return STATUS_OK;
     }

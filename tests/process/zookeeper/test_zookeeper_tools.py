@@ -130,6 +130,9 @@ def test_backups_hold_the_tree_but_no_session():
     check_says(dougong("restore", full, later, *at(new)), "from this backup already")
     check_restored(new, client, wanted)
     check_says(dougong("restore", full, later, *at(new), status=1), "in use since")
+    session(new).ok(zk.create("/rehearsed"))
+    dougong("restore", full, later, "--flush", "--lock-delay", 0, *at(new))
+    check_restored(new, client, wanted)
 
 
 def test_only_a_restore_closes_the_tree():
@@ -240,7 +243,9 @@ def test_an_import_fails_on_a_change_and_can_be_repeated():
     check_eq(set(figures(node).values()), {0}, "the figures of an empty tree")
     fail(zk.delete("/q/item-0000000003"))
     check_says(dougong(*words, *LOGIN), "compared 27 znodes")
-    check_says(dougong(*words, *LOGIN, status=1), "has znodes already")
+    check_says(dougong(*words, *LOGIN, status=1), "has znodes already", "--flush")
+    client.ok(zk.delete("/q/item-0000000004"))
+    check_says(dougong(*words, *LOGIN, "--flush"), "compared 26 znodes")
     check_says(dougong("restore", "--abort", *at(node), status=1), "no load to give up")
     check_tree(session(node), tree_of(client))
     check_eq(call(node, "GET", "{06S}z"), b"mine", "a key")
@@ -261,7 +266,7 @@ def test_steps_may_repeat_but_not_come_late():
     node = lone()
     step = functools.partial(take_step, node)
     large = [znode(data=bytes(700_000))] * 3
-    for bad in [0, 1], [6, 1], [BEGIN, 0], [LOAD, 1], [LOAD, 1, zk.delete("/a")], [LOAD, 1, *large]:
+    for bad in [0, 1], [7, 1], [BEGIN, 0], [LOAD, 1], [LOAD, 1, zk.delete("/a")], [LOAD, 1, *large]:
         check_says(step(*bad), "malformed")
     check_says(step(BEGIN, 1, key="other"), "malformed")
     check_eq([step(BEGIN, 1), step(LOAD, 1, znode("/old"))], ["OK"] * 2, "a first run")

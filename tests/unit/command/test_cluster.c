@@ -10,7 +10,7 @@
 #define REPLY_BYTES_MAX 4096u
 
 #define HELP                                                                                       \
-    "*57\r\n"                                                                                      \
+    "*59\r\n"                                                                                      \
     "+DOUGONG <subcommand> [<arg> [value] [opt] ...]. Subcommands are:\r\n"                        \
     "+STATUS\r\n"                                                                                  \
     "+    Return who this node is, and whether the cluster is healthy.\r\n"                        \
@@ -55,6 +55,8 @@
     "+    Freeze all groups at one moment, and read them, for `dougong backup`.\r\n"               \
     "+LOAD BEGIN|END|ABORT <id>\r\n"                                                               \
     "+    Close an empty cluster to all other clients; open it; empty and open it.\r\n"            \
+    "+LOAD FLUSH <number> [ZNODES]\r\n"                                                            \
+    "+    Empty the cluster for a load, if its latest one has this number.\r\n"                    \
     "+LOAD OPEN\r\n"                                                                               \
     "+    Let clients into a cluster that awaits a restore.\r\n"                                   \
     "+LOAD DELAY <milliseconds>\r\n"                                                               \

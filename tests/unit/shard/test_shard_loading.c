@@ -50,6 +50,25 @@ TEST(only_an_empty_group_closes_and_an_abort_spares_any_other)
     stop(&sw);
 }
 
+TEST(a_flush_closes_a_group_with_keys_once_its_votes_have_ended)
+{
+    struct shard_world *w = start_loads(&sw, 0);
+    order.id_size = (uint8_t)bytes_copy(order.id, bytes_of_text(LOAD_ID_FLUSH)).size;
+    expect(w, "SET b 1", "+OK\r\n");
+    CHECK_EQ(enter(w, LOAD_LOADING), LOAD_NONE); /* An older replica would not close. */
+    shard_raise_level(w->shard, LEVEL_HOSTS);
+    check_prepare(w, 1, "SET a 1", TXN_STATE_YES, "+OK\r\n");
+    CHECK_EQ(enter(w, LOAD_LOADING), LOAD_NONE);
+    check_order(w, COMMAND_ID_TXNCOMMIT, 1, 0, TXN_STATE_COMMITTED);
+    CHECK_EQ(enter(w, LOAD_LOADING), LOAD_LOADING);
+    CHECK_EQ(enter(w, LOAD_ABORTED), LOAD_ABORTED);
+    expect(w, "SET c 1", "+OK\r\n");
+    CHECK_EQ(enter(w, LOAD_LOADING), LOAD_ABORTED);
+    CHECK_EQ(enter(w, LOAD_ABORTED), LOAD_ABORTED);
+    expect(w, "DBSIZE", ":1\r\n");
+    stop(&sw);
+}
+
 TEST(a_look_sees_a_flush_that_has_only_been_voted_on)
 {
     struct shard_world *w = start_loads(&sw, 0);
