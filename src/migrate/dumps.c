@@ -11,17 +11,18 @@
  * A later run makes the same batches of the same files, and passes over those that are stored.
  * Raise this number with any change of what goes into a batch (IMPORT-2).
  */
-#define BATCHES_FORMAT 1u
+#define BATCHES_FORMAT 2u
 /* One round of the search for duplicates keeps about so much in memory. */
 #define ROUND_BYTES ((uint64_t)256 * MIB)
 #define KEPT_KEY_BYTES 96u
-
-/* Only a slot that several files have in the same database can have a key twice. */
-struct slot_use {
-    const struct import_dump *dump;
-    uint64_t bytes; /* that its keys take in the search */
-    bool is_shared;
-};
+/* The filter of all keys has a word for so many bytes of the files, within these bounds. */
+#define FILTER_WORD_BYTES 128u
+#define FILTER_WORDS_MIN ((uint64_t)8 * KIB)
+#define FILTER_WORDS_MAX (ROUND_BYTES / sizeof(uint64_t))
+#define FILTER_KEY_BITS 5u
+/* This bit of a word says that a key has found all of its own bits set, so it may be a duplicate.
+ */
+#define SUSPECT_BIT 63u
 
 struct traversal {
     struct target *target;
@@ -35,8 +36,10 @@ struct traversal {
     uint64_t batches;
     uint64_t crc;
     bool is_at_end;
-    /* The rest is only for several files. */
-    struct slot_use *uses;
+    /* The rest is only for files. A Bloom filter leaves few keys that have to be compared. */
+    uint64_t *filter;
+    uint64_t filter_words;
+    uint64_t suspect_bytes;
     struct buf duplicates; /* a bit for each item */
     struct omap seen[LIMIT_DATABASES];
     uint64_t round;
@@ -59,9 +62,26 @@ static bool is_foreign(const struct traversal *p, struct bytes key)
     return p->master.all != NULL && !master_owns(p->master, key);
 }
 
+static void judge_file(struct traversal *p, struct bytes last_key)
+{
+    const char *name = p->dump->name;
+    const struct error *error = &p->file.error;
+    if (error->code != STATUS_OK && last_key.size > 0) {
+        (void)target_fail(p->target,
+                          "%s, at the key %s: %s",
+                          name,
+                          target_quote(last_key).text,
+                          error->text);
+    } else if (error->code != STATUS_OK) {
+        (void)target_fail(p->target, "%s: %s", name, error->text);
+    } else if (p->master.all != NULL && p->file.has_arriving_slots) {
+        (void)target_fail(p->target, "%s: slots are moving; let that end, and try again", name);
+    }
+}
+
 static bool walk(struct traversal *p, const struct import_dump *dumps, size_t count, visit_fn visit)
 {
-    struct rdb_item item;
+    struct rdb_item item = {0};
     p->items = 0;
     for (p->dump = dumps; p->dump < dumps + count && target_is_good(p->target); p->dump++) {
         rdb_file_open(&p->file, p->dump->bytes);
@@ -80,9 +100,7 @@ static bool walk(struct traversal *p, const struct import_dump *dumps, size_t co
             put_u64_le(crc, rdb_file_verify(&p->file));
             p->crc = crc64_jones(p->crc, crc, sizeof crc);
         }
-        if (p->file.error.code != STATUS_OK) {
-            (void)target_fail(p->target, "%s: %s", p->dump->name, p->file.error.text);
-        }
+        judge_file(p, item.key);
         on_progress(p, p->dump->bytes.size);
         rdb_file_close(&p->file);
     }
@@ -91,10 +109,46 @@ static bool walk(struct traversal *p, const struct import_dump *dumps, size_t co
 
 /* ---- checking -------------------------------------------------------------------------------- */
 
-static struct slot_use *use_of(const struct traversal *p, const struct rdb_item *item)
+/* Returns the key's word of the filter, and its bits there. */
+static uint64_t *word_of(const struct traversal *p, const struct rdb_item *item, uint64_t *out_bits)
 {
-    ensure(item->database < LIMIT_DATABASES);
-    return &p->uses[item->database * SLOT_COUNT + slot_of_key(item->key)];
+    uint64_t hash = omap_hash(item->key, 2 + item->database);
+    uint64_t rest = hash / p->filter_words;
+    *out_bits = 0;
+    for (unsigned i = 0; i < FILTER_KEY_BITS; i++, rest /= SUSPECT_BIT) {
+        *out_bits |= UINT64_C(1) << rest % SUSPECT_BIT;
+    }
+    return &p->filter[hash % p->filter_words];
+}
+
+/* All keys of a suspect word are compared, and its bits tell about how many those are. */
+static void filter_key(struct traversal *p, const struct rdb_item *item)
+{
+    uint64_t bits = 0;
+    uint64_t *word = word_of(p, item, &bits);
+    uint64_t keys = *word >> SUSPECT_BIT;
+    if (keys == 0 && (*word & bits) == bits) {
+        keys = 1 + (unsigned)__builtin_popcountll(*word) / FILTER_KEY_BITS;
+        bits = UINT64_C(1) << SUSPECT_BIT;
+    }
+    p->suspect_bytes += keys * (item->key.size + KEPT_KEY_BYTES);
+    *word |= bits;
+}
+
+static void survey_key(struct traversal *p, const struct rdb_item *item)
+{
+    rights_check_key(&p->survey->rights, item);
+    if (item->is_miscounted) {
+        target_note(p->target,
+                    "%s: the counters of the stream %s of database %" PRIu64
+                    " do not fit its entries, and will be corrected",
+                    p->dump->name,
+                    target_quote(item->key).text,
+                    item->database);
+    }
+    if (p->filter != NULL) {
+        filter_key(p, item);
+    }
 }
 
 static uint64_t counted_bytes(const struct rdb_item *item)
@@ -112,17 +166,16 @@ static void survey_item(struct traversal *p, const struct rdb_item *item)
         survey_list(p->survey, p->dump->name, item->obstacle);
     } else if (item->obstacle != NULL) {
         survey_list_key(p->survey, p->dump->name, item->database, item->key, item->obstacle);
-    } else if (p->uses != NULL) {
-        struct slot_use *use = use_of(p, item);
-        use->is_shared = use->is_shared || (use->dump != NULL && use->dump != p->dump);
-        use->dump = p->dump;
-        use->bytes += item->key.size + KEPT_KEY_BYTES;
+    } else {
+        survey_key(p, item);
     }
 }
 
 static void compare_item(struct traversal *p, const struct rdb_item *item)
 {
-    if (item->kind != RDB_ITEM_KEY || item->obstacle != NULL || !use_of(p, item)->is_shared ||
+    uint64_t bits = 0;
+    if (item->kind != RDB_ITEM_KEY || item->obstacle != NULL ||
+        *word_of(p, item, &bits) >> SUSPECT_BIT == 0 ||
         omap_hash(item->key, 1) % p->rounds != p->round) {
         return;
     }
@@ -139,7 +192,7 @@ static void compare_item(struct traversal *p, const struct rdb_item *item)
                     p->dump->name,
                     item->database,
                     item->key,
-                    "an earlier file has it too");
+                    "it has come before, in this file or an earlier one");
 }
 
 static bool is_duplicate(const struct traversal *p)
@@ -150,12 +203,8 @@ static bool is_duplicate(const struct traversal *p)
 
 static bool find_duplicates(struct traversal *p, const struct import_dump *dumps, size_t count)
 {
-    uint64_t bytes = 0;
-    for (size_t i = 0; p->uses != NULL && i < (size_t)LIMIT_DATABASES * SLOT_COUNT; i++) {
-        bytes += p->uses[i].is_shared ? p->uses[i].bytes : 0;
-    }
     p->label = "comparing";
-    p->rounds = (bytes + ROUND_BYTES - 1) / ROUND_BYTES;
+    p->rounds = (p->suspect_bytes + ROUND_BYTES - 1) / ROUND_BYTES;
     for (p->round = 0; p->round < p->rounds; p->round++) {
         for (size_t d = 0; d < LIMIT_DATABASES; d++) {
             omap_init(&p->seen[d]);
@@ -166,6 +215,29 @@ static bool find_duplicates(struct traversal *p, const struct import_dump *dumps
         }
     }
     return target_is_good(p->target);
+}
+
+/* The files are checked even if the cluster does not answer. */
+static bool survey_files(struct traversal *p, const struct import_dump *dumps, size_t count)
+{
+    struct target *t = p->target;
+    uint64_t words = FILTER_WORDS_MIN;
+    for (size_t i = 0; i < count; i++) {
+        words += dumps[i].bytes.size / FILTER_WORD_BYTES;
+    }
+    if (target_connect(t)) {
+        rights_check_begin(&p->survey->rights);
+    }
+    const struct error access = t->error;
+    t->error.code = STATUS_OK;
+    p->filter_words = MIN(words, FILTER_WORDS_MAX);
+    p->filter = mem_alloc_zero(p->filter_words * sizeof *p->filter);
+    if (walk(p, dumps, count, survey_item) && find_duplicates(p, dumps, count)) {
+        t->error = access;
+    }
+    mem_free(p->filter);
+    p->filter = NULL;
+    return survey_conclude(p->survey);
 }
 
 void dumps_survey(struct survey *s, struct master master, struct bytes dump)
@@ -265,12 +337,9 @@ enum status import_dumps(const struct import_options *options,
     char id[48];
     survey_init(&survey, t);
     buf_init(&p.duplicates, SIZE_MAX);
-    p.uses = count > 1 ? mem_alloc_zero(sizeof *p.uses * LIMIT_DATABASES * SLOT_COUNT) : NULL;
-    bool is_good = walk(&p, dumps, count, survey_item) && find_duplicates(&p, dumps, count) &&
-                   survey_permits(&survey);
+    bool is_good = survey_files(&p, dumps, count);
     (void)snprintf(id, sizeof id, "import-%u-%016" PRIx64, BATCHES_FORMAT, p.crc);
-    is_good = is_good && target_connect(t) && target_has_room(t, survey.bytes) &&
-              target_begin(t, id) && target_take_over(t);
+    is_good = is_good && target_begin(t, id) && target_take_over(t);
     if (is_good && t->checkpoint.batches > 0) {
         target_note(t, "going on where an earlier run has stopped");
     }
@@ -278,12 +347,11 @@ enum status import_dumps(const struct import_options *options,
         target_note(t,
                     "imported keys: %" PRIu64 ", libraries: %" PRIu64 "; left out: %" PRIu64,
                     p.keys,
-                    survey.libraries.count,
+                    survey.libraries.names.count,
                     survey.obstacles);
     } else if (t->error.code == STATUS_EXISTS) {
         confirm_earlier_run(&p, dumps, count);
     }
-    mem_free(p.uses);
     buf_deinit(&p.duplicates);
     survey_deinit(&survey);
     return target_destroy(t);

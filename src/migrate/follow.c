@@ -165,6 +165,7 @@ static void store_dumps(struct follower *f)
         return;
     }
     survey_init(&survey, f->target);
+    rights_check_begin(&survey.rights);
     survey.is_partial = follow_count_at(f, FOLLOW_DUMPED) < f->masters.count;
     for (uint32_t i = 0; i < f->masters.count; i++) {
         if (has_dump(f, i, &dump)) {
@@ -172,8 +173,7 @@ static void store_dumps(struct follower *f)
             dumps_survey(&survey, master_of(f, i), dump);
         }
     }
-    bool is_good = survey_permits(&survey) && target_has_room(f->target, survey.bytes) &&
-                   survey_store_libraries(&survey) &&
+    bool is_good = survey_conclude(&survey) && survey_store_libraries(&survey) &&
                    (!follow_have_slots_moved(f) || adopt_layout(f));
     survey_deinit(&survey);
     for (uint32_t i = 0; i < f->masters.count && is_good; i++) {
@@ -308,10 +308,20 @@ static bool find_source(struct follower *f, bool switches)
            target_fail(t, "the cluster is open already: no import is under way");
 }
 
+static bool has_rights(struct target *t)
+{
+    struct rights_check check;
+    rights_check_init(&check, t);
+    bool has_all = rights_check_end(&check);
+    rights_check_deinit(&check);
+    return has_all;
+}
+
 static bool begin(struct follower *f, bool switches)
 {
     struct target *t = f->target;
-    if (!find_source(f, switches) || !target_begin(t, LOAD_ID) || !target_look(t)) {
+    if (!find_source(f, switches) || !has_rights(t) || !target_begin(t, LOAD_ID) ||
+        !target_look(t)) {
         return false;
     }
     f->alive_ms = target_now_ms(t);

@@ -2,6 +2,10 @@
  * A file has a magic word with the version, items, and from version 5 on a CRC-64. Each item begins
  * with an opcode or with the type of a value, and none states its size. So one that is unknown ends
  * the reading, and all others have to be parsed even if they cannot be stored.
+ *
+ * By default Redis loads packed strings and counters without looking into them, and writes them out
+ * again. So a file counts as damaged only if its checksum is wrong or the next item cannot be
+ * found. Any other fault is the obstacle of one item.
  */
 #include "migrate/rdb_file.h"
 
@@ -10,22 +14,17 @@
 #include <stdio.h>
 
 #include "base/crc.h"
-#include "migrate/batch.h"
+#include "migrate/inspect.h"
 #include "migrate/opcodes.h"
 
 #define MAGIC_BYTES 9u
 #define CHECKSUM_VERSION 5u
 #define PROGRESS_BYTES ((uint64_t)4 * MIB)
-#define ELEMENT_WEIGHT 24u
 /* `redis-cli --rdb -` leaves the mark that ends a diskless transfer. */
 #define END_MARK_BYTES 40u
 #define TYPE_ARRAY 28u
 #define MODULE_NAME_BYTES 9u
 #define MODULE_LETTER_BITS 6u
-/* XADD needs three arguments besides the fields and values. */
-#define ENTRY_PAIRS_MAX ((LIMIT_ARGUMENTS - 3) / 2)
-/* A sorted set stores each member twice, and one command has to write both pages. */
-#define MEMBER_BYTES_MAX (LIMIT_CHANGED_PAGES_BYTES / 2 - MIB)
 #define AOF_ADVICE "start Redis on it, and import the dump that SAVE writes"
 
 enum module_field {
@@ -142,36 +141,58 @@ void rdb_file_close(struct rdb_file *f)
     buf_deinit(&f->text);
 }
 
-static bool is_end_mark(struct bytes rest)
+/* Redis ignores what follows a dump. Returns NULL if that cannot be data, or else the obstacle. */
+static const char *name_trailer(struct bytes rest)
 {
-    bool is_mark = rest.size == END_MARK_BYTES;
-    for (size_t i = 0; i < rest.size && is_mark; i++) {
-        is_mark = isxdigit(rest.data[i]) != 0;
+    bool is_idle = true;
+    for (size_t i = 0; i < rest.size && is_idle; i++) {
+        uint8_t c = rest.data[i];
+        is_idle = c == 0 || isspace(c) || (i < END_MARK_BYTES && isxdigit(c));
     }
-    return is_mark;
+    if (begins_with(rest, "*") || begins_with(rest, "#TS:")) {
+        return "the commands behind the dump: this is an append-only file; " AOF_ADVICE;
+    }
+    return is_idle ? NULL : "the bytes behind the dump; give each dump as a file of its own";
+}
+
+static uint64_t crc_up_to(struct rdb_file *f, uint64_t end)
+{
+    uint64_t crc = 0;
+    for (uint64_t at = 0; at < end; at += PROGRESS_BYTES) {
+        crc = crc64_jones(crc, f->bytes.data + at, MIN(end - at, PROGRESS_BYTES));
+        report(f, at);
+    }
+    return crc;
+}
+
+/* Fails at the current byte. The file's last bytes show whether it was written like this. */
+static void give_up(struct rdb_file *f, const char *what, const char *suspicion)
+{
+    size_t end = f->bytes.size - sizeof(uint64_t);
+    bool is_intact = get_u64_le(f->bytes.data + end) == crc_up_to(f, end);
+    (void)error_set(&f->error,
+                    STATUS_MALFORMED,
+                    "%s, at byte %" PRIu64 " of %zu: %s",
+                    what,
+                    offset_of(f, &f->in),
+                    f->bytes.size,
+                    is_intact ? "its checksum is right, so it was written like this, by a faulty "
+                                "program or with a feature that this one does not know"
+                              : suspicion);
 }
 
 uint64_t rdb_file_verify(struct rdb_file *f)
 {
-    uint64_t crc = 0;
     if (f->error.code != STATUS_OK) {
-        return crc;
+        return 0;
     }
     ensure(f->has_ended);
-    for (uint64_t at = 0, end = offset_of(f, &f->in); at < end; at += PROGRESS_BYTES) {
-        crc = crc64_jones(crc, f->bytes.data + at, MIN(end - at, PROGRESS_BYTES));
-        report(f, at);
-    }
+    uint64_t crc = crc_up_to(f, offset_of(f, &f->in));
     uint64_t stated = f->version >= CHECKSUM_VERSION ? decode_u64(&f->in.left) : 0;
-    struct bytes rest = f->in.left.rest;
     if (f->in.left.has_failed) {
         fail(f, "it is cut off in its checksum");
     } else if (stated != 0 && stated != crc) {
         fail(f, "it is damaged: its checksum is wrong");
-    } else if (begins_with(rest, "*") || begins_with(rest, "#TS:")) {
-        fail(f, "it is an append-only file with commands behind a dump; " AOF_ADVICE);
-    } else if (rest.size > 0 && !is_end_mark(rest)) {
-        fail(f, "other bytes follow the dump; give each dump as a file of its own");
     }
     return crc;
 }
@@ -195,81 +216,6 @@ static struct bytes take_string(struct rdb_file *f, struct buf *scratch)
     struct bytes string;
     (void)rdb_input_judge(&f->in, rdb_input_string(&f->in, scratch, &string));
     return string;
-}
-
-static void walk_collection(struct rdb_file *f, struct rdb_item *item)
-{
-    struct rdb_reader r;
-    rdb_reader_open_value(&r, &f->view, &item->value);
-    for (struct element_parts e; rdb_reader_next(&r, &e); rdb_file_pass(f, &r.in)) {
-        item->weight += e.name.size + e.value.size + ELEMENT_WEIGHT;
-        estimate_add_element(&item->estimate, &e);
-        if (e.name.size + e.value.size > BATCH_COMMAND_BYTES_MAX) {
-            item->obstacle = "a field and its value have more than 77 MiB together";
-        } else if (item->type == OBJECT_TYPE_ZSET && e.name.size > MEMBER_BYTES_MAX) {
-            item->obstacle = "a member has more than 63 MiB";
-        }
-    }
-    f->in = r.in;
-    rdb_reader_close(&r);
-}
-
-static void walk_entries(struct rdb_file *f, struct rdb_stream_reader *r, struct rdb_item *item)
-{
-    struct stream_id top = STREAM_ID_MIN;
-    uint64_t length = 0;
-    uint64_t pairs = 0;
-    for (struct stream_id id; rdb_stream_next_entry(r, &id, &pairs); top = id, length++) {
-        uint64_t size = stream_size_bytes(2 * pairs);
-        for (struct bytes string; rdb_stream_next_string(r, &string);) {
-            size += stream_size_bytes(string.size) + string.size;
-        }
-        bool fits = pairs <= ENTRY_PAIRS_MAX && stream_body_fits(size, 2 * pairs);
-        (void)rdb_stream_require(r, pairs > 0 && stream_id_is_before(top, id));
-        (void)rdb_stream_judge(r, fits ? RDB_GOOD : RDB_TOO_LARGE);
-        item->weight += size + ELEMENT_WEIGHT;
-        estimate_add_part(&item->estimate, ESTIMATE_ENTRY, size);
-        rdb_file_pass(f, &r->in);
-    }
-    struct stream_summary m = rdb_stream_summary(r);
-    (void)rdb_stream_require(r,
-                             r->in.is_too_large ||
-                                 (m.length == length && !stream_id_is_before(m.last, top)));
-}
-
-static void walk_group(struct rdb_file *f, struct rdb_stream_reader *r, struct estimate *e)
-{
-    struct stream_id top = STREAM_ID_MIN;
-    uint64_t unowned = 0;
-    for (struct stream_pending p; rdb_stream_next_pending(r, &p); top = p.id, unowned++) {
-        (void)rdb_stream_require(r, stream_id_is_before(top, p.id));
-        estimate_add_part(e, ESTIMATE_PENDING, 0);
-        rdb_file_pass(f, &r->in);
-    }
-    for (struct stream_consumer c; rdb_stream_next_consumer(r, &c);) {
-        estimate_add_part(e, ESTIMATE_CONSUMER, c.name.size);
-        for (struct stream_id id; rdb_stream_next_owned(r, &id); unowned--) {
-            rdb_file_pass(f, &r->in);
-        }
-    }
-    (void)rdb_stream_require(r, unowned == 0);
-}
-
-static void walk_stream(struct rdb_file *f, struct rdb_item *item)
-{
-    struct rdb_stream_reader r;
-    rdb_stream_open(&r, &f->view, &item->value);
-    walk_entries(f, &r, item);
-    for (struct stream_group group; rdb_stream_next_group(&r, &group);) {
-        estimate_add_part(&item->estimate, ESTIMATE_GROUP, group.name.size);
-        walk_group(f, &r, &item->estimate);
-    }
-    if (r.in.is_too_large) {
-        item->obstacle =
-            "an entry is larger than 64 MiB, or the name of a group or consumer than 4 KiB";
-    }
-    f->in = r.in;
-    rdb_stream_close(&r);
 }
 
 static void skip_module_fields(struct rdb_file *f)
@@ -325,12 +271,12 @@ static bool walk_value(struct rdb_file *f, struct rdb_item *item)
 {
     enum rdb_verdict verdict = rdb_value_type(&item->value, &item->type);
     if (verdict == RDB_GOOD) {
-        walk_collection(f, item);
-        return item->weight > 0 || f->in.is_too_large;
+        f->in = inspect_collection(f, item);
+        return item->weight > 0 || f->in.is_too_large || f->in.is_flawed;
     }
     if (verdict == RDB_STREAM) {
         item->type = OBJECT_TYPE_STREAM;
-        walk_stream(f, item);
+        f->in = inspect_stream(f, item);
     } else if (item->value.type == RDB_TYPE_STRING) {
         item->type = OBJECT_TYPE_STRING;
         item->text = take_string(f, &f->text);
@@ -341,32 +287,48 @@ static bool walk_value(struct rdb_file *f, struct rdb_item *item)
         item->obstacle = "it is an array";
         skip_array(f);
     } else {
-        (void)error_set(&f->error,
-                        STATUS_MALFORMED,
-                        "near byte %" PRIu64 " it has the unknown type %u: it is damaged, or uses "
-                        "a feature that is newer than this program",
-                        offset_of(f, &f->in),
-                        item->value.type);
+        (void)snprintf(f->obstacle,
+                       sizeof f->obstacle,
+                       "it has the unknown type %u",
+                       item->value.type);
+        give_up(f, f->obstacle, "it is damaged, or uses a feature that is newer than this program");
     }
     return true;
+}
+
+/* In a file, unlike a payload, Redis reads each type under any version. */
+static unsigned version_for(const struct rdb_file *f, uint8_t type)
+{
+    if (type >= RDB_TYPE_EXPIRING_HASH) {
+        return MAX(f->version, RDB_EXPIRING_HASH_VERSION);
+    }
+    return type > RDB_TYPE_LAST_OF_VERSION_10 ? MAX(f->version, RDB_VERSION + 1) : f->version;
+}
+
+static bool is_arriving(const struct rdb_file *f, unsigned slot)
+{
+    return (f->arriving[slot / 8] & 1u << slot % 8) != 0;
 }
 
 static bool take_key(struct rdb_file *f, uint8_t type, struct rdb_item *item)
 {
     f->in.is_too_large = false;
+    f->in.is_flawed = false;
     item->key = take_string(f, &f->key);
     item->database = f->database;
     item->value = (struct rdb_value){.bytes = f->in.left.rest,
-                                     .version = f->version,
+                                     .version = version_for(f, type),
                                      .type = type,
                                      .is_of_file = true};
     if (f->in.is_too_large || item->key.size > LIMIT_KEY_BYTES) {
         item->obstacle = "the key is longer than 64 KiB";
     } else if (f->database >= LIMIT_DATABASES) {
         item->obstacle = "the databases end at 15";
+    } else if (f->has_arriving_slots && is_arriving(f, slot_of_key(item->key))) {
+        item->obstacle = "its slot was still arriving from another master, whose dump has the key";
     }
     f->in.unpacked_bytes = 0;
-    if (!is_good(f) || !walk_value(f, item)) {
+    if (!is_good(f) || (!walk_value(f, item) && is_good(f))) {
         *item = (struct rdb_item){0};
         return false;
     }
@@ -374,7 +336,9 @@ static bool take_key(struct rdb_file *f, uint8_t type, struct rdb_item *item)
     if (item->weight < f->in.unpacked_bytes) {
         item->weight = f->in.unpacked_bytes;
     }
-    if (f->in.is_too_large && item->obstacle == NULL) {
+    if (f->in.is_flawed) {
+        item->obstacle = "its encoding contradicts itself, or a score or a time in it is no number";
+    } else if (f->in.is_too_large && item->obstacle == NULL) {
         item->obstacle = "it has a string of more than 64 MiB";
     }
     return true;
@@ -404,11 +368,24 @@ static bool take_aux(struct rdb_file *f, struct rdb_item *item)
                       "the later writes of the append-only file whose base this is; " AOF_ADVICE);
 }
 
+/* This has the name of a migration, and its ranges of slots. */
+static void take_arriving_slots(struct rdb_file *f)
+{
+    f->has_arriving_slots = true;
+    (void)take_string(f, &f->text);
+    for (uint64_t ranges = take_count(f); ranges > 0 && is_good(f); ranges--) {
+        uint64_t slot = take_count(f);
+        for (uint64_t last = take_count(f); slot <= last && slot < SLOT_COUNT; slot++) {
+            f->arriving[slot / 8] |= (uint8_t)(1u << slot % 8);
+        }
+    }
+}
+
 /* Redis and Valkey have given the same opcode to different things. */
 static bool take_key_meta(struct rdb_file *f, struct rdb_item *item)
 {
     if (f->version >= RDB_VALKEY_VERSION_FIRST) {
-        fail(f, "it was written while slots were moving; let that end, and try again");
+        take_arriving_slots(f);
         return false;
     }
     for (uint64_t classes = take_count(f); classes > 0 && is_good(f); classes--) {
@@ -425,9 +402,39 @@ static bool take_library(struct rdb_file *f, struct rdb_item *item)
     return true;
 }
 
+/* Release candidates of Redis 7.0 wrote the name, the engine, a description and the bare code. */
+static bool take_early_library(struct rdb_file *f, struct rdb_item *item)
+{
+    struct buf text = buf_empty(SIZE_MAX);
+    struct bytes name = take_string(f, &f->key);
+    buf_append_text(&text, "#!");
+    buf_append_bytes(&text, take_string(f, &f->text));
+    buf_append_text(&text, " name=");
+    buf_append_bytes(&text, name);
+    buf_append_text(&text, "\n");
+    if (take_count(f) != 0) {
+        (void)take_string(f, &f->text);
+    }
+    buf_append_bytes(&text, take_string(f, &f->text));
+    buf_deinit(&f->text);
+    f->text = text;
+    *item = (struct rdb_item){.kind = RDB_ITEM_LIBRARY, .text = buf_bytes(&f->text)};
+    return true;
+}
+
+static bool take_end(struct rdb_file *f, struct rdb_item *item)
+{
+    struct decoder behind = f->in.left;
+    (void)decode_bytes(&behind, f->version >= CHECKSUM_VERSION ? sizeof(uint64_t) : 0);
+    const char *obstacle = behind.has_failed ? NULL : name_trailer(behind.rest);
+    f->has_ended = true;
+    return obstacle != NULL && give_other(item, obstacle);
+}
+
+/* Redis takes -1 for no expiry. */
 static bool note_expiry(struct rdb_item *item, int64_t ms)
 {
-    item->expires_ms = ms > 0 ? (uint64_t)ms : 1;
+    item->expires_ms = ms == -1 ? 0 : (uint64_t)MAX(ms, 1);
     return false;
 }
 
@@ -439,6 +446,8 @@ static bool take_part(struct rdb_file *f, struct rdb_item *item)
         return take_key_meta(f, item);
     case RDB_OPCODE_LIBRARY:
         return take_library(f, item);
+    case RDB_OPCODE_EARLY_LIBRARY:
+        return take_early_library(f, item);
     case RDB_OPCODE_MODULE_AUX:
         return give_other(item, skip_module(f, "settings or indexes"));
     case RDB_OPCODE_AUX:
@@ -463,8 +472,7 @@ static bool take_part(struct rdb_file *f, struct rdb_item *item)
         f->database = take_count(f);
         return false;
     case RDB_OPCODE_END:
-        f->has_ended = true;
-        return false;
+        return take_end(f, item);
     default:
         return take_key(f, opcode, item);
     }
@@ -479,11 +487,7 @@ bool rdb_file_next(struct rdb_file *f, struct rdb_item *out_item)
         is_complete = take_part(f, out_item);
     }
     if (!is_good(f) && f->error.code == STATUS_OK) {
-        (void)error_set(&f->error,
-                        STATUS_MALFORMED,
-                        "it is cut off or damaged, at byte %" PRIu64 " of %zu",
-                        offset_of(f, &f->in),
-                        f->bytes.size);
+        give_up(f, "the reading ends early", "it is cut off or damaged");
     }
     return is_complete && is_good(f);
 }

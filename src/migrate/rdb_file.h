@@ -6,6 +6,7 @@
 #define MIGRATE_RDB_FILE_H
 
 #include "command/rdb/stream_reader.h"
+#include "data/slot.h"
 #include "keyspace/estimate.h"
 
 enum rdb_item_kind {
@@ -26,6 +27,7 @@ struct rdb_item {
     struct rdb_value value;   /* with exactly its bytes */
     uint64_t weight;          /* about the size of the value once it is stored */
     struct estimate estimate; /* of what maxmemory will count */
+    bool is_miscounted;       /* The counters of this stream do not fit its entries. */
 };
 
 struct rdb_file {
@@ -34,6 +36,7 @@ struct rdb_file {
     void *owner;
     struct error error;       /* Its code is OK until a failure, which sticks. */
     uint64_t stream_database; /* which a replica has selected behind this dump */
+    bool has_arriving_slots;  /* Valkey was receiving slots when it wrote the dump. */
     struct view view;         /* for readers of its values; it never pauses */
     /* private */
     struct bytes bytes;
@@ -44,14 +47,18 @@ struct rdb_file {
     bool has_ended;
     struct buf key;
     struct buf text;
+    uint8_t arriving[SLOT_COUNT / 8]; /* a bit for each of those slots */
     char obstacle[80];
 };
 
 void rdb_file_open(struct rdb_file *f, struct bytes bytes);
 void rdb_file_close(struct rdb_file *f);
-/* Returns false at the end or after a failure. As in Redis, empty collections are left out. */
+/*
+ * Returns false at the end, or after a failure, for which the item has the key if there is one. As
+ * in Redis, empty collections are left out.
+ */
 bool rdb_file_next(struct rdb_file *f, struct rdb_item *out_item);
-/* After the last item, checks the end of the file. Returns its CRC, even if it states none. */
+/* After the last item, checks the checksum. Returns its CRC, even if it states none. */
 uint64_t rdb_file_verify(struct rdb_file *f);
 /* Notes how far a reader of one of its values has come. */
 void rdb_file_pass(struct rdb_file *f, const struct rdb_input *in);

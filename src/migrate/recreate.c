@@ -174,7 +174,7 @@ static void add_group(struct making *m, struct rdb_stream_reader *r, const struc
                     ID_FORMAT " MKSTREAM ENTRIESREAD %" PRId64,
                     g->delivered.ms,
                     g->delivered.sequence,
-                    g->read);
+                    MAX(g->read, STREAM_UNKNOWN));
     add_pending(m, r, name);
     begin(m, "XTRIM");
     batch_add_words(m->batch, "MAXLEN 0");
@@ -200,20 +200,36 @@ static void add_groups(struct making *m)
     rdb_stream_close(&r);
 }
 
+/* Redis loads counters that contradict the entries, which XSETID would refuse. */
+static struct stream_summary correct(struct stream_summary s, uint64_t length, struct stream_id top)
+{
+    s.length = length;
+    s.added = MIN(MAX(s.added, length), (uint64_t)INT64_MAX);
+    if (stream_id_is_before(s.last, top)) {
+        s.last = top;
+    }
+    if (stream_id_is_before(s.last, s.max_deleted)) {
+        s.max_deleted = s.last;
+    }
+    return s;
+}
+
 static void add_entries(struct making *m)
 {
+    struct stream_id top = STREAM_ID_MIN;
+    uint64_t length = 0;
     struct rdb_stream_reader r;
     struct stream_id id;
     rdb_stream_open(&r, &m->r->file->view, &m->item->value);
     m->in = &r.in;
-    for (uint64_t pairs; rdb_stream_next_entry(&r, &id, &pairs);) {
+    for (uint64_t pairs; rdb_stream_next_entry(&r, &id, &pairs); top = id, length++) {
         begin(m, "XADD");
         batch_add_words(m->batch, ID_FORMAT, id.ms, id.sequence);
         for (struct bytes string; rdb_stream_next_string(&r, &string);) {
             batch_add(m->batch, string);
         }
     }
-    struct stream_summary s = rdb_stream_summary(&r);
+    struct stream_summary s = correct(rdb_stream_summary(&r), length, top);
     if (s.length == 0) {
         begin(m, "XADD");
         batch_add_words(m->batch, "MAXLEN 0 0-1 stand in");
@@ -230,12 +246,18 @@ static void add_entries(struct making *m)
     rdb_stream_close(&r);
 }
 
+bool recreate_is_whole(const struct rdb_item *item, uint64_t whole_weight)
+{
+    return item->weight <= whole_weight && item->value.bytes.size <= whole_weight &&
+           !item->is_miscounted;
+}
+
 bool recreate_key(const struct recreation *r, const struct rdb_item *item)
 {
     ensure(item->kind == RDB_ITEM_KEY && item->obstacle == NULL);
     struct making m = {.r = r, .item = item, .batch = r->batch};
     size_t size = item->value.bytes.size;
-    if (item->weight <= r->whole_weight && size <= r->whole_weight) {
+    if (recreate_is_whole(item, r->whole_weight)) {
         restore(&m, &item->value, item->expires_ms);
         r->batch->weight += item->weight > size ? item->weight - size : 0;
         return !m.is_stopped;

@@ -17,6 +17,8 @@ struct recreation {
     uint64_t whole_weight;
 };
 
+/* Returns true if the key becomes one RESTORE. */
+bool recreate_is_whole(const struct rdb_item *item, uint64_t whole_weight);
 /* The item has no obstacle. Returns false if `flush` has, or if the file has failed. */
 MUST_CHECK bool recreate_key(const struct recreation *r, const struct rdb_item *item);
 

@@ -11,6 +11,7 @@
 
 #include "command/command.h"
 #include "migrate/erase.h"
+#include "migrate/survey.h"
 #include "migrate/uncertain.h"
 #include "protocol/resp_reply.h"
 
@@ -389,6 +390,20 @@ static enum library_change library_change_of(struct bytes subcommand)
     return change;
 }
 
+static void name_libraries(struct replay *r, enum library_change change, struct bytes argument)
+{
+    const char *origin = master_address(r->master);
+    struct survey survey;
+    survey_init(&survey, r->target);
+    if (change == LIBRARY_LOAD) {
+        survey_add_library(&survey, origin, argument);
+    } else if (change == LIBRARY_RESTORE) {
+        survey_add_libraries(&survey, origin, argument);
+    }
+    target_note(r->target, "%s: a change of its libraries cannot be stored", origin);
+    survey_deinit(&survey);
+}
+
 /*
  * FUNCTION cannot be part of a transaction, so it is sent in a form that may be repeated. A failure
  * does not end the import, because the switch fetches all libraries from a source that lives.
@@ -424,7 +439,7 @@ static bool change_libraries(struct replay *r)
         return commit_position(r);
     }
     if (target_is_good(t) && change != LIBRARY_DELETE) {
-        target_note(t, "%s: a change of its libraries cannot be stored", master_address(r->master));
+        name_libraries(r, change, change == LIBRARY_LOAD ? last : args[2]);
     }
     return commit_position(r);
 }

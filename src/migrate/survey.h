@@ -3,15 +3,17 @@
 #ifndef MIGRATE_SURVEY_H
 #define MIGRATE_SURVEY_H
 
-#include "base/omap.h"
+#include "gateway/catalog/libraries.h"
+#include "migrate/rights.h"
 #include "migrate/target.h"
 
 struct survey {
     struct target *target;
     uint64_t obstacles;
-    uint64_t bytes;        /* that maxmemory will count for the keys */
-    struct omap libraries; /* texts by name */
-    bool is_partial;       /* Other masters may have more libraries. */
+    uint64_t bytes; /* that maxmemory will count for the keys */
+    struct libraries libraries;
+    struct rights_check rights;
+    bool is_partial; /* Other masters may have more libraries. */
 };
 
 void survey_init(struct survey *s, struct target *t);
@@ -30,6 +32,8 @@ void survey_add_libraries(struct survey *s, const char *origin, struct bytes pay
 
 /* Fails the target if something was listed, unless that is to be skipped. */
 bool survey_permits(struct survey *s);
+/* Does the same for dumps, and also says if rights or room are lacking, which cannot be skipped. */
+bool survey_conclude(struct survey *s);
 /* Makes the collected libraries the only ones of the cluster. A partial survey adds them if it can.
  */
 bool survey_store_libraries(struct survey *s);

@@ -23,6 +23,7 @@
 
 #include "backup/flush.h"
 #include "backup/settings.h"
+#include "base/level.h"
 #include "base/mem.h"
 #include "command/keys/scan.h"
 #include "format/loading.h"
@@ -57,6 +58,7 @@ struct target *target_create(const struct import_options *options)
     t->retry.owner = t;
     batch_init(&t->batch);
     t->commit_weight = BATCH_WEIGHT;
+    t->level = LEVEL_NEWEST;
     omap_init(&t->uncertain);
     buf_init(&t->uncertain_name, SIZE_MAX);
     buf_init(&t->stored, SIZE_MAX);
@@ -336,9 +338,63 @@ uint64_t target_ask_number(struct target *t, uint64_t database, const char *cons
     return target_ask(t, database, words, &reply) ? (uint64_t)value_of(reply).integer : 0;
 }
 
+/* A cluster that does not tell its level now will fail a later step, with a better error. */
 bool target_connect(struct target *t)
 {
-    return settle(t, reconnect(t));
+    struct loading_report report;
+    struct bytes reply = {0};
+    if (!settle(t, reconnect(t))) {
+        return false;
+    }
+    send_words(t, WORDS("DOUGONG", "LOAD", "STATE"));
+    t->retry.is_connected = receive(t, 1, &reply) == STATUS_OK;
+    struct decoder d = decoder_of(t->retry.is_connected ? value_of(reply).text : (struct bytes){0});
+    loading_report_decode(&d, &report);
+    if (!d.has_failed) {
+        t->level = report.level;
+    }
+    return true;
+}
+
+struct queueing {
+    const struct batch *commands;
+    struct buf replies;
+};
+
+/* Rights are checked as a command is queued. Unlike ACL DRYRUN, that takes no further right. */
+static enum status attempt_queue(struct target *t, void *context)
+{
+    struct queueing *q = context;
+    struct decoder commands = batch_read(q->commands);
+    size_t sent = 0;
+    enum status s = say(t, WORDS("MULTI"));
+    buf_clear(&q->replies, SIZE_MAX);
+    for (size_t count; s == STATUS_OK && (count = batch_next(&commands, &t->args)) > 0; sent++) {
+        send_args(t, (const void *)t->args.data, count);
+    }
+    for (struct bytes reply = {0}; s == STATUS_OK && sent > 0; sent--) {
+        s = t->retry.is_connected ? t->link->receive(t->link, &reply) : STATUS_IO;
+        buf_append_sized(&q->replies, s == STATUS_OK ? reply : (struct bytes){0});
+    }
+    return s == STATUS_OK ? say(t, WORDS("DISCARD")) : s;
+}
+
+void target_each_forbidden(struct target *t,
+                           struct batch *commands,
+                           target_refusal_fn *fn,
+                           void *context)
+{
+    struct queueing q = {commands, buf_empty(SIZE_MAX)};
+    bool is_good = settle(t, persist(t, attempt_queue, &q));
+    struct decoder replies = decoder_of(buf_bytes(&q.replies));
+    for (struct decoder d = batch_read(commands); is_good && batch_next(&d, &t->args) > 0;) {
+        struct resp_value v = value_of(decode_sized(&replies));
+        if (client_error_of(&v) == CLIENT_NO_PERMISSION) {
+            fn(context, (const void *)t->args.data, v.text);
+        }
+    }
+    buf_deinit(&q.replies);
+    batch_clear(commands);
 }
 
 static enum status attempt_probe(struct target *t, void *context)

@@ -47,6 +47,7 @@ struct target {
     /* One transaction is under way at a time, so it is this weight that follows the distance. */
     uint64_t commit_weight;
     uint64_t look_ms; /* how long the checkpoint last took to read */
+    uint8_t level;    /* of the cluster at target_connect, or the newest */
     bool is_owner;    /* This run has taken the import over. */
     /* private */
     struct client_retry retry;
@@ -128,6 +129,13 @@ bool target_ask(struct target *t,
                 struct bytes *out_reply);
 /* The same, for a reply that is a number. Returns 0 after a failure. */
 uint64_t target_ask_number(struct target *t, uint64_t database, const char *const *words);
+
+typedef void target_refusal_fn(void *context, const struct bytes *args, struct bytes why);
+/* Visits those of the commands that the user may not send, and clears them. None of them runs. */
+void target_each_forbidden(struct target *t,
+                           struct batch *commands,
+                           target_refusal_fn *fn,
+                           void *context);
 
 /* It may add to the batch, which is committed after each step of the scan. */
 typedef void target_scan_fn(struct target *t,

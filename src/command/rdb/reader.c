@@ -80,6 +80,15 @@ bool rdb_input_judge(struct rdb_input *in, enum rdb_verdict verdict)
     return in->verdict == RDB_GOOD;
 }
 
+enum rdb_verdict rdb_input_contents(struct rdb_input *in, enum rdb_verdict verdict)
+{
+    if (verdict != RDB_BAD_FORMAT || !in->is_of_file) {
+        return verdict;
+    }
+    in->is_flawed = true;
+    return RDB_GOOD;
+}
+
 enum rdb_verdict rdb_input_string(struct rdb_input *in,
                                   struct buf *scratch,
                                   struct bytes *out_string)
@@ -182,6 +191,12 @@ static bool require(struct rdb_reader *r, bool condition)
     return judge(r, condition && !r->in.left.has_failed ? RDB_GOOD : RDB_BAD_FORMAT);
 }
 
+/* Works like require, but the value of a file is read on. */
+static bool expect(struct rdb_reader *r, bool condition)
+{
+    return require(r, condition || rdb_input_contents(&r->in, RDB_BAD_FORMAT) == RDB_GOOD);
+}
+
 static bool spend(struct rdb_reader *r, uint64_t work)
 {
     return judge(r, view_spend(r->in.view, work) ? RDB_GOOD : RDB_STOPPED);
@@ -214,7 +229,7 @@ static bool take_text(struct rdb_reader *r, struct buf *scratch, struct bytes *o
 
 static bool parse_score(struct rdb_reader *r, struct bytes text, double *out_score)
 {
-    return spend(r, number_parse_work(text)) && require(r, number_score_parse(text, out_score));
+    return spend(r, number_parse_work(text)) && expect(r, number_score_parse(text, out_score));
 }
 
 static bool take_text_score(struct rdb_reader *r, double *out_score)
@@ -224,15 +239,15 @@ static bool take_text_score(struct rdb_reader *r, double *out_score)
         *out_score = size == SCORE_INFINITY ? INFINITY : -INFINITY;
         return true;
     }
-    struct bytes text = decode_bytes(&r->in.left, size);
-    return require(r, size != SCORE_NAN) && parse_score(r, text, out_score);
+    struct bytes text = decode_bytes(&r->in.left, size != SCORE_NAN ? size : 0);
+    return expect(r, size != SCORE_NAN) && parse_score(r, text, out_score);
 }
 
 static bool take_binary_score(struct rdb_reader *r, double *out_score)
 {
     uint64_t bits = decode_u64(&r->in.left);
     memcpy(out_score, &bits, sizeof *out_score);
-    return require(r, !isnan(*out_score));
+    return expect(r, !isnan(*out_score));
 }
 
 static bool take_score(struct rdb_reader *r, double *out_score)
@@ -251,21 +266,21 @@ static bool take_score(struct rdb_reader *r, double *out_score)
 static bool note_expiry(struct rdb_reader *r, uint64_t ms, struct element_parts *field)
 {
     field->expires_ms = MIN(ms, HASH_EXPIRY_MS_MAX);
-    return require(r, ms <= INT64_MAX);
+    return expect(r, ms <= INT64_MAX);
 }
 
 static bool take_expiry_before(struct rdb_reader *r, struct element_parts *field)
 {
     uint64_t above = r->expiries == RDB_EXPIRIES_BEFORE ? rdb_decode_count(&r->in.left) : 0;
     return above == 0 ||
-           (require(r, above <= INT64_MAX) && note_expiry(r, r->base_ms + above, field));
+           (expect(r, above <= INT64_MAX) && note_expiry(r, r->base_ms + above, field));
 }
 
 static bool take_expiry_behind(struct rdb_reader *r, struct element_parts *field)
 {
     if (r->expiries == RDB_EXPIRIES_PACKED) {
         struct rdb_entry entry = rdb_packed_next(&r->packed);
-        return require(r, entry.is_integer) && note_expiry(r, (uint64_t)entry.integer, field);
+        return expect(r, entry.is_integer) && note_expiry(r, (uint64_t)entry.integer, field);
     }
     uint64_t ms = r->expiries == RDB_EXPIRIES_BEHIND ? decode_u64(&r->in.left) : UINT64_MAX;
     return ms == UINT64_MAX || note_expiry(r, ms > 0 ? ms : 1, field);
@@ -283,7 +298,9 @@ static bool open_packed(struct rdb_reader *r)
     return require(r, node == NODE_PLAIN || node == NODE_PACKED) &&
            take_string(r, &r->packed_scratch, &string) &&
            (r->in.is_too_large ||
-            judge(r, rdb_packed_open(&r->packed, r->in.view, packing, string)));
+            judge(r,
+                  rdb_input_contents(&r->in,
+                                     rdb_packed_open(&r->packed, r->in.view, packing, string))));
 }
 
 static void open_only_packed(struct rdb_reader *r)
@@ -292,8 +309,9 @@ static void open_only_packed(struct rdb_reader *r)
     unsigned entries = ops->has_values || ops->has_scores ? 2 : 1;
     entries += r->expiries == RDB_EXPIRIES_PACKED ? 1 : 0;
     r->parts = 1;
-    if (open_packed(r) && require(r, r->packed.count % entries == 0)) {
+    if (open_packed(r) && expect(r, r->packed.count % entries == 0)) {
         r->count = r->packed.count / entries;
+        r->packed.count = r->count * entries;
     }
 }
 

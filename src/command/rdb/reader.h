@@ -34,12 +34,16 @@ struct rdb_input {
     uint64_t unpacked_bytes;  /* of all strings so far */
     enum rdb_verdict verdict; /* The first failure sticks. */
     bool is_of_file;
-    bool is_too_large; /* In a file this replaces that verdict. The contents then mean nothing. */
+    bool is_too_large;  /* In a file this replaces that verdict. The contents then mean nothing. */
+    bool is_flawed;     /* So it is with BAD_FORMAT, if the end of the value can still be found. */
+    bool is_miscounted; /* A stream of a file has all its entries, but RESTORE would refuse it. */
 };
 
 struct rdb_input rdb_input_of(struct view *view, const struct rdb_value *value);
 /* Records a verdict, and returns true while there has been no failure. */
 bool rdb_input_judge(struct rdb_input *in, enum rdb_verdict verdict);
+/* Returns the verdict to record for contents on which the end of the value does not depend. */
+enum rdb_verdict rdb_input_contents(struct rdb_input *in, enum rdb_verdict verdict);
 /* Works like rdb_take_string, but a bad string is empty. The caller records the verdict. */
 enum rdb_verdict rdb_input_string(struct rdb_input *in,
                                   struct buf *scratch,

@@ -69,15 +69,36 @@ void rdb_stream_close(struct rdb_stream_reader *r)
 
 /* ---- entries --------------------------------------------------------------------------------- */
 
+/* Each node is a string, so in a file the reader can pass over the rest of them. */
+static bool expect(struct rdb_stream_reader *r, bool condition)
+{
+    if (!condition && rdb_input_contents(&r->in, RDB_BAD_FORMAT) == RDB_GOOD) {
+        r->node.items.count = r->entries = r->pairs = 0;
+        return false;
+    }
+    return rdb_stream_require(r, condition);
+}
+
 static struct rdb_entry take_item(struct rdb_stream_reader *r, struct rdb_packed *p)
 {
-    return rdb_stream_require(r, p->count > 0) ? rdb_packed_next(p) : (struct rdb_entry){0};
+    return expect(r, p->count > 0) ? rdb_packed_next(p) : (struct rdb_entry){0};
 }
 
 static uint64_t take_integer(struct rdb_stream_reader *r)
 {
     struct rdb_entry item = take_item(r, &r->node.items);
-    return rdb_stream_require(r, item.is_integer) ? (uint64_t)item.integer : 0;
+    return expect(r, item.is_integer) ? (uint64_t)item.integer : 0;
+}
+
+/* Redis reads a node to its end, whatever number of entries it states. */
+static bool has_entry(struct rdb_stream_reader *r)
+{
+    bool has_items = r->node.items.count > 0;
+    if (r->in.is_of_file && has_items != (r->entries > 0)) {
+        r->in.is_miscounted = true;
+        r->entries = has_items ? 1 : 0;
+    }
+    return has_more(r, &r->entries);
 }
 
 static void open_node(struct rdb_stream_reader *r)
@@ -86,18 +107,21 @@ static void open_node(struct rdb_stream_reader *r)
     struct decoder key = decoder_of(take_string(r));
     *n = (struct rdb_stream_node){.base = stream_id_decode(&key)};
     struct bytes listpack = take_string(r);
-    if (!rdb_stream_require(r, decoder_is_done(&key)) || r->in.is_too_large ||
-        !rdb_stream_judge(r, rdb_packed_open(&n->items, r->in.view, RDB_LISTPACK, listpack))) {
+    if (!rdb_stream_require(r, decoder_is_done(&key)) || r->in.is_too_large || r->in.is_flawed ||
+        !rdb_stream_judge(
+            r,
+            rdb_input_contents(&r->in,
+                               rdb_packed_open(&n->items, r->in.view, RDB_LISTPACK, listpack)))) {
         return;
     }
     r->entries = take_integer(r);
     r->entries += take_integer(r);
     n->field_count = take_integer(r);
     n->fields = n->items;
-    for (uint64_t left = n->field_count; has_more(r, &left);) {
+    for (uint64_t left = n->field_count; !r->in.is_flawed && has_more(r, &left);) {
         (void)take_item(r, &n->items);
     }
-    (void)rdb_stream_require(r, take_integer(r) == 0);
+    (void)expect(r, take_integer(r) == 0);
 }
 
 bool rdb_stream_next_string(struct rdb_stream_reader *r, struct bytes *out_string)
@@ -118,7 +142,7 @@ bool rdb_stream_next_entry(struct rdb_stream_reader *r,
                            uint64_t *out_pairs)
 {
     for (;;) {
-        while (!has_more(r, &r->entries)) {
+        while (!has_entry(r)) {
             if (!rdb_stream_require(r, r->node.items.count == 0) || !has_more(r, &r->nodes)) {
                 return false;
             }

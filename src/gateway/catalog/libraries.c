@@ -24,6 +24,19 @@ void library_function_append(struct buf *functions, const struct sandbox_functio
     buf_append_sized(functions, f->description);
 }
 
+void library_register(void *registrations, const struct sandbox_function *f)
+{
+    struct registrations *l = registrations;
+    if (l->functions.size == 0) {
+        buf_clear(l->name, 0);
+        buf_append_bytes(l->name, f->library);
+    }
+    /* Beyond the limit the library is refused, whatever else it has. */
+    if (l->functions.size <= LIMIT_LIBRARIES_BYTES) {
+        library_function_append(&l->functions, f);
+    }
+}
+
 bool library_function_take(struct bytes *functions, struct sandbox_function *out_function)
 {
     struct decoder d = decoder_of(*functions);

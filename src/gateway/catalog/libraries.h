@@ -32,6 +32,15 @@ MUST_CHECK bool library_function_take(struct bytes *functions,
 MUST_CHECK bool library_take(struct bytes *libraries, struct library *out_library);
 void library_append(struct buf *libraries, const struct library *library);
 
+/* This collects what a library registers. The owner sets up and frees both buffers. */
+struct registrations {
+    struct buf *name; /* of the library */
+    struct buf functions;
+};
+
+/* This is the callback for sandbox_check_library. */
+void library_register(void *registrations, const struct sandbox_function *f);
+
 struct libraries {
     struct buf bytes;      /* the libraries, read with library_take */
     struct shared *memory; /* If not NULL, it owns those bytes. */

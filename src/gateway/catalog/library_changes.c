@@ -205,24 +205,6 @@ void routine_restate_libraries(struct catalog_routine *routine)
 
 /* ---- loading --------------------------------------------------------------------------------- */
 
-struct loading {
-    struct buf *name;
-    struct buf functions;
-};
-
-static void on_function(void *ctx, const struct sandbox_function *f)
-{
-    struct loading *l = ctx;
-    if (l->functions.size == 0) {
-        buf_clear(l->name, 0);
-        buf_append_bytes(l->name, f->library);
-    }
-    /* Beyond the limit the library is refused, whatever else it has. */
-    if (l->functions.size <= LIMIT_LIBRARIES_BYTES) {
-        library_function_append(&l->functions, f);
-    }
-}
-
 /* Runs a library to learn its functions, and adds it to the change. */
 static bool load(struct change *change, struct bytes text)
 {
@@ -230,7 +212,7 @@ static bool load(struct change *change, struct bytes text)
     struct scripts *scripts = routine->catalog->options.scripts;
     char digest[SANDBOX_DIGEST_BYTES];
     struct sandbox_program program = {.digest = bytes_of(digest, sizeof digest), .text = text};
-    struct loading loading = {.name = &change->name};
+    struct registrations loading = {.name = &change->name};
     struct script script;
     enum sandbox_result result = SANDBOX_STOPPED;
     if (!routine_text_fits(routine, text) || !view_spend(&routine->view, text.size) ||
@@ -244,7 +226,7 @@ static bool load(struct change *change, struct bytes text)
         result = sandbox_check_library(scripts->sandbox,
                                        &script.host,
                                        &program,
-                                       on_function,
+                                       library_register,
                                        &loading,
                                        &routine->out);
     }

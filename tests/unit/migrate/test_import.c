@@ -42,7 +42,7 @@ static struct world {
     const char *news;       /* which is part of each of its replies */
     uint64_t now_ms, watched, transactions, fault_at, source_keys;
     enum fault fault;
-    bool is_dead, is_joined, is_open, is_paused, is_full_sync, is_doomed;
+    bool is_dead, is_joined, is_open, is_paused, is_full_sync, is_doomed, tries_rights;
     bool is_source_dead, has_restarted, accepts_loss, replaces;
     uint64_t fetches, restores, acknowledged;
     const char *during_fetch; /* which the source writes behind the first DUMP */
@@ -79,7 +79,9 @@ static const char *execute(void)
 
 static const char *answer(const struct bytes *args, size_t count)
 {
-    if (bytes_equal_text(args[0], "DOUGONG")) {
+    if (w.tries_rights || (bytes_equal_text(args[0], "MULTI") && count == 1)) {
+        w.tries_rights = !bytes_equal_text(args[0], "DISCARD");
+    } else if (bytes_equal_text(args[0], "DOUGONG") && !bytes_equal_text(args[2], "STATE")) {
         w.is_joined = true;
         w.is_open = bytes_equal_text(args[2], "END");
     } else if (bytes_equal_text(args[0], "EXISTS") && !w.is_joined) {
@@ -313,7 +315,7 @@ static enum status run(struct bytes dump, bool skips)
                                    on_acknowledge,
                                    on_ask_all};
     struct import_options o =
-        {&w.link, on_note, on_progress, w.transactions, skips, w.accepts_loss, w.replaces};
+        {&w.link, on_note, on_progress, w.transactions, skips, w.accepts_loss, w.replaces, false};
     w.is_dead = false;
     return dump.size > 0 ? import_dumps(&o, &(struct import_dump){"dump", dump}, 1)
                          : import_follow(&o, &source, true);

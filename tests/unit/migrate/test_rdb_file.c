@@ -44,7 +44,8 @@ TEST(opcodes)
     check_reads(LITERAL("REDIS0009\xfd\2\0\0\0\1\1e\0" KEY END), "0:k@0 good");
     check_reads(LITERAL("REDIS0020" KEY END), "0:k@0 good");
     check_reads(LITERAL("REDIS0020\x30\1k" END), "unknown type 48");
-    check_reads(LITERAL("VALKEY080\xf3" END), "slots were moving");
+    check_reads(LITERAL("REDIS0009\xfc\xff\xff\xff\xff\xff\xff\xff\xff" KEY END), "0:k@0 good");
+    check_reads(LITERAL("VALKEY080\xf3\1j\1\0\x60\0" KEY "\0\1a\1v" END), "the key] 0:a@0 good");
 }
 
 TEST(data_of_modules_is_listed_and_passed)
@@ -54,14 +55,43 @@ TEST(data_of_modules_is_listed_and_passed)
     check_reads(LITERAL("REDIS0013\xf3\1meta\2\5\0" KEY KEY END), "data to it] 0:k@0 good");
 }
 
+TEST(a_fault_inside_a_value_is_the_obstacle_of_its_key)
+{
+    check_reads(LITERAL("REDIS0009\x14\1s\x09\x09\0\0\0\1\0\5\1\xff" END), "0:s@0 good");
+    check_reads(LITERAL("REDIS0011\x14\1s\x09\x09\0\0\0\2\0\5\1\xff" KEY END),
+                "number] 0:k@0 good");
+    check_reads(LITERAL("REDIS0011\x10\1h\x09\x09\0\0\0\1\0\5\1\xff" KEY END),
+                "number] 0:k@0 good");
+    check_reads(LITERAL("REDIS0009\3\1z\2\1m\xfd\1n\1x" KEY END), "number] 0:k@0 good");
+    check_reads(LITERAL("REDIS0009\2\1s\3\1x\1y\1x" KEY END), "twice] 0:k@0 good");
+    check_reads(LITERAL("REDIS0009\1\1l\2\1x\1x" END), "0:l@0 good");
+    check_reads(LITERAL("REDIS0009\x0f\1x\0\0\0\0\2\1g\0\0\0\0\1g\0\0\0\0" KEY END),
+                "twice] 0:k@0 good");
+}
+
+TEST(no_byte_in_the_node_of_a_stream_hides_the_next_key)
+{
+    uint8_t dump[] = "REDIS0009\x0f\1x\1\x10sixteen bytes id\x1d\x1d\0\0\0\x0a\0"
+                     "\1\1\0\1\1\1\x81g\2\0\1\2\1\0\1\0\1\x81v\2\4\1\xff\1\1\0\0" KEY END;
+    const size_t start = 31;
+    check_reads(LITERAL(dump), "0:x@0 0:k@0 good");
+    for (size_t i = start; i < start + dump[start - 1]; i++) {
+        for (unsigned values = 0; values <= UINT8_MAX; values++) {
+            dump[i]++;
+            check_reads(LITERAL(dump), " 0:k@0 good");
+        }
+    }
+}
+
 TEST(other_files_get_advice)
 {
     check_reads(LITERAL(""), "empty");
     check_reads(LITERAL("\x1f\x8b\x08"), "gzip -dc");
     check_reads(LITERAL("*2\r\n$6\r\nSELECT\r\n"), "bad: it is an append-only");
-    check_reads(LITERAL("REDIS0009" END "*2\r\n"), "bad: it is an append-only");
+    check_reads(LITERAL("REDIS0009" END "*2\r\n"), "[the commands behind");
     check_reads(LITERAL("REDIS0010\xfa\10aof-base\xc0\1" END), "[the later writes");
-    check_reads(LITERAL("REDIS0009" END "REDIS0009" END), "bad: other bytes");
+    check_reads(LITERAL("REDIS0009" END "REDIS0009" END), "[the bytes behind");
+    check_reads(LITERAL("REDIS0009" KEY END "\r\n\0\0"), "0:k@0 good");
     check_reads(LITERAL("REDIS0009" END "0123456789abcdef0123456789abcdef01234567"), "good");
 }
 
@@ -74,7 +104,7 @@ TEST(each_cut_and_each_changed_bit_is_found)
     for (size_t bit = 0; bit < 8 * size; bit++) {
         check_reads(bytes_of(dump, bit / 8), "bad: ");
         dump[bit / 8] ^= (uint8_t)(1u << bit % 8);
-        check_reads(bytes_of(dump, size), "bad: ");
+        check_reads(bytes_of(dump, size), dump[8] == '1' ? "[the bytes behind" : "bad: ");
         dump[bit / 8] ^= (uint8_t)(1u << bit % 8);
     }
 }
