@@ -1,5 +1,8 @@
 #include "snapshot/records.h"
 
+#define SERIES_OBJECTS 1u
+#define SERIES_PAGES 2u
+
 static struct keyspace keyspace_of(const struct frozen_group *group, uint8_t database)
 {
     struct keyspace space = group->home;
@@ -138,6 +141,8 @@ enum status frozen_group_read(const struct frozen_group *group,
     enum status status;
     store_cursor_init(&r.objects, group->store, group->snapshot);
     store_cursor_init(&r.pages, group->store, group->snapshot);
+    r.objects.series = SERIES_OBJECTS;
+    r.pages.series = SERIES_PAGES;
     seek_objects(&r, &request->at);
     buf_clear(&chunk->records, SIZE_MAX);
     chunk->reply = (struct cut_reply){0};

@@ -34,6 +34,8 @@ struct store_batch {
 /* A larger value that the engine would have to copy counts as not cached, so a worker copies it. */
 #define STORE_GET_BYTES_MAX (2u * MIB)
 
+#define STORE_SERIES_MAX 2u
+
 /* A scan reads the rows of [from, to) until it reaches a limit, but at least one row. */
 struct store_scan {
     struct store_engine_snapshot *snapshot; /* NULL: the current rows */
@@ -44,6 +46,11 @@ struct store_scan {
     uint64_t heads_max;
     /* The keys in this sorted list (store_keys_append) are skipped until bytes_max is reached. */
     struct bytes hidden;
+    /*
+     * Scans of a snapshot that mostly ascend, each with an upper bound, may share a number from 1
+     * to STORE_SERIES_MAX. The engine may then keep its place between them.
+     */
+    uint8_t series;
 };
 
 struct store_engine_ops {

@@ -58,6 +58,8 @@
 #define READ_AHEAD_BYTES (2u * MIB)
 /* With rocksdb::kBlockCacheTier, a read that would need I/O fails, which we map to NOT_CACHED. */
 #define READ_TIER_MEMORY 1
+/* An iterator keeps old tables and memtables alive, so it serves only so many scans. */
+#define READER_SCANS_MAX 1024u
 /* A write loads the start of a row into the CPU cache this long before it copies it. */
 #define ROWS_AHEAD 8u
 #define VALUE_LINES_AHEAD 3u
@@ -235,6 +237,8 @@ struct range_reader {
     bool is_behind;         /* `it` must seek again, because hidden rows were skipped. */
     size_t value_bytes_max; /* length at which values are truncated */
     uint64_t bytes;         /* size of the keys and whole values read so far */
+    const rocksdb_snapshot_t *snapshot;
+    unsigned scans_left;
 };
 
 static rocksdb_readoptions_t *range_options(const rocksdb_snapshot_t *snapshot,
@@ -244,36 +248,75 @@ static rocksdb_readoptions_t *range_options(const rocksdb_snapshot_t *snapshot,
     rocksdb_readoptions_set_verify_checksums(options, 1);
     rocksdb_readoptions_set_fill_cache(options, scan->snapshot == NULL ? 1 : 0);
     rocksdb_readoptions_set_snapshot(options, snapshot);
-    if (scan->to.size > 0) {
-        rocksdb_readoptions_set_iterate_upper_bound(options, chars(scan->to), scan->to.size);
-    }
     return options;
 }
 
-static void reader_init(struct range_reader *r,
-                        struct engine_rocks *e,
-                        const rocksdb_snapshot_t *snapshot,
-                        const struct store_scan *scan)
+static struct range_reader *reader_create(const rocksdb_snapshot_t *snapshot,
+                                          const struct store_scan *scan)
 {
-    *r =
-        (struct range_reader){.value_bytes_max = scan->heads_max > 0 ? STORE_HEAD_BYTES : SIZE_MAX};
+    struct range_reader *r = mem_alloc_zero(sizeof *r);
+    r->snapshot = snapshot;
+    r->scans_left = scan->series != 0 ? READER_SCANS_MAX : 1;
     r->options = range_options(snapshot, scan);
     r->options_all = range_options(snapshot, scan);
     rocksdb_readoptions_set_ignore_range_deletions(r->options_all, 1);
-    r->all = rocksdb_create_iterator(e->db, r->options_all);
-    /* This skips the row of the tiny table. */
-    struct bytes from = scan->from.size > 0 ? scan->from : bytes_of("\0", 1);
-    rocksdb_iter_seek(r->all, chars(from), from.size);
+    return r;
 }
 
-static void reader_deinit(struct range_reader *r)
+static void reader_destroy(struct range_reader *r)
 {
+    if (r == NULL) {
+        return;
+    }
     if (r->it != NULL) {
         rocksdb_iter_destroy(r->it);
     }
     rocksdb_iter_destroy(r->all);
     rocksdb_readoptions_destroy(r->options);
     rocksdb_readoptions_destroy(r->options_all);
+    mem_free(r);
+}
+
+static void drop_kept_readers(struct engine_rocks *e)
+{
+    for (unsigned i = 0; i < STORE_SERIES_MAX; i++) {
+        reader_destroy(atomic_exchange(&e->kept[i], NULL));
+    }
+}
+
+/*
+ * A new iterator unpacks the next block of each sorted run, however far off that is, and a block
+ * may hold an element of 64 MiB. One that seeks again keeps those blocks, and takes a new upper
+ * bound from its options.
+ */
+static struct range_reader *reader_start(struct engine_rocks *e,
+                                         const rocksdb_snapshot_t *snapshot,
+                                         const struct store_scan *scan)
+{
+    struct range_reader *r = NULL;
+    if (scan->series != 0) {
+        ensure(scan->series <= STORE_SERIES_MAX && scan->snapshot != NULL && scan->to.size > 0);
+        r = atomic_exchange(&e->kept[scan->series - 1], NULL);
+    }
+    if (r == NULL || r->snapshot != snapshot) {
+        reader_destroy(r);
+        r = reader_create(snapshot, scan);
+    }
+    if (scan->to.size > 0) {
+        rocksdb_readoptions_set_iterate_upper_bound(r->options, chars(scan->to), scan->to.size);
+        rocksdb_readoptions_set_iterate_upper_bound(r->options_all, chars(scan->to), scan->to.size);
+    }
+    if (r->all == NULL) {
+        r->all = rocksdb_create_iterator(e->db, r->options_all);
+    }
+    r->value_bytes_max = scan->heads_max > 0 ? STORE_HEAD_BYTES : SIZE_MAX;
+    r->bytes = 0;
+    r->is_behind = true;
+    r->scans_left--;
+    /* This skips the row of the tiny table. */
+    struct bytes from = scan->from.size > 0 ? scan->from : bytes_of("\0", 1);
+    rocksdb_iter_seek(r->all, chars(from), from.size);
+    return r;
 }
 
 /* Adds the current row of `all` to out_rows, unless the row was dropped. */
@@ -319,32 +362,39 @@ static enum status rocks_read_range(struct store_engine *base,
 {
     struct engine_rocks *e = rocks_of(base);
     const rocksdb_snapshot_t *now = scan->snapshot == NULL ? rocksdb_create_snapshot(e->db) : NULL;
-    struct range_reader r;
     enum status status = STATUS_OK;
     count_nothing();
-    reader_init(&r, e, now != NULL ? now : snapshot_of(scan->snapshot), scan);
+    struct range_reader *r = reader_start(e, now != NULL ? now : snapshot_of(scan->snapshot), scan);
     struct store_keys_cursor hidden = {.keys = scan->hidden};
     bool is_far = false;
-    while (status == STATUS_OK && !is_far && rocksdb_iter_valid(r.all) != 0) {
+    while (status == STATUS_OK && !is_far && rocksdb_iter_valid(r->all) != 0) {
         size_t value_size = 0;
-        struct bytes key = iterator_key(r.all);
-        bool is_hidden = r.bytes < scan->bytes_max && store_keys_have(&hidden, key);
-        (void)rocksdb_iter_value(r.all, &value_size);
-        r.bytes += key.size + value_size;
-        r.is_behind = r.is_behind || is_hidden;
-        status = is_hidden ? STATUS_OK : reader_take(&r, e, out_rows);
+        struct bytes key = iterator_key(r->all);
+        bool is_hidden = r->bytes < scan->bytes_max && store_keys_have(&hidden, key);
+        (void)rocksdb_iter_value(r->all, &value_size);
+        if (value_size > STORE_GET_BYTES_MAX && r->scans_left > 0) {
+            /* Each iterator may hold a copy of this value, and the caller will make more. */
+            drop_kept_readers(e);
+            r->scans_left = 0;
+        }
+        r->bytes += key.size + value_size;
+        r->is_behind = r->is_behind || is_hidden;
+        status = is_hidden ? STATUS_OK : reader_take(r, e, out_rows);
         is_far = out_rows->count > 0 &&
-                 (out_rows->count == scan->heads_max || r.bytes >= scan->bytes_max);
+                 (out_rows->count == scan->heads_max || r->bytes >= scan->bytes_max);
         /* A scan of whole values peeks past its limit to see whether the range has ended. */
         if (!is_far || scan->heads_max == 0) {
-            rocksdb_iter_next(r.all);
+            rocksdb_iter_next(r->all);
         }
     }
-    *out_is_end = rocksdb_iter_valid(r.all) == 0;
+    *out_is_end = rocksdb_iter_valid(r->all) == 0;
     if (status == STATUS_OK && *out_is_end) {
-        status = iterator_status(e, r.all);
+        status = iterator_status(e, r->all);
     }
-    reader_deinit(&r);
+    if (status == STATUS_OK && r->scans_left > 0) {
+        r = atomic_exchange(&e->kept[scan->series - 1], r);
+    }
+    reader_destroy(r);
     if (now != NULL) {
         rocksdb_release_snapshot(e->db, now);
     }
@@ -436,6 +486,7 @@ static struct store_engine_snapshot *rocks_snapshot_open(struct store_engine *ba
 
 static void rocks_snapshot_close(struct store_engine *base, struct store_engine_snapshot *snapshot)
 {
+    drop_kept_readers(rocks_of(base)); /* The next snapshot may get the same address. */
     rocksdb_release_snapshot(rocks_of(base)->db, snapshot_of(snapshot));
 }
 
@@ -579,6 +630,7 @@ static rocksdb_readoptions_t *readoptions_create(int tier)
 static void rocks_destroy(struct store_engine *base)
 {
     struct engine_rocks *e = rocks_of(base);
+    drop_kept_readers(e);
     if (e->db != NULL) {
         rocksdb_close(e->db);
     }

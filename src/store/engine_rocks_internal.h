@@ -8,6 +8,8 @@
 
 #define FAILURE_BYTES 512u
 
+struct range_reader;
+
 struct engine_rocks {
     struct store_engine base;
     rocksdb_t *db;
@@ -21,6 +23,8 @@ struct engine_rocks {
     char failure[FAILURE_BYTES]; /* the first final failure; constant after FAILURE_SET */
     /* These are the latest ranges given to rocks_compact. A thread takes them out to use them. */
     _Atomic(struct blob *) drops;
+    /* Likewise, these are the readers that the latest scans of each series have left. */
+    _Atomic(struct range_reader *) kept[STORE_SERIES_MAX];
     /* A sync since resume_compactions last lifted an error may have brought deletions. */
     _Atomic bool may_resume;
     _Atomic bool is_steered; /* The one thread that has set this owns the fields below. */

@@ -71,7 +71,8 @@ static enum status read_ahead(struct store_cursor *c)
 {
     struct store_scan scan = {.snapshot = c->snapshot->frozen,
                               .to = buf_bytes(&c->to),
-                              .bytes_max = c->ahead_bytes};
+                              .bytes_max = c->ahead_bytes,
+                              .series = c->series};
     omap_deinit(&c->rows);
     enum status status = store_scan_on(c->engine, scan, &c->from, &c->rows, &c->is_end);
     c->ahead_bytes = AHEAD_BYTES_MAX;

@@ -24,6 +24,7 @@ struct store_cursor {
     /* The user sets these to a part of a frozen range, and then calls store_cursor_seek. */
     struct buf from;
     struct buf to;
+    uint8_t series; /* see store_scan */
     /* private */
     struct store_engine *engine;
     const struct store_snapshot *snapshot;

@@ -70,6 +70,62 @@ TEST(the_loop_copies_no_large_value)
     place_deinit(&place);
 }
 
+static void check_series(struct store_engine *engine,
+                         struct store_engine_snapshot *snapshot,
+                         unsigned first,
+                         size_t size)
+{
+    char from[16];
+    char to[16];
+    struct omap rows;
+    bool is_end = false;
+    key_of(first, from);
+    key_of(first + 3, to);
+    omap_init(&rows);
+    struct store_scan scan = {snapshot, bytes_of_text(from), bytes_of_text(to), MIB, .series = 1};
+    CHECK_EQ(engine->ops->read_range(engine, &scan, &rows, &is_end), STATUS_OK);
+    CHECK(is_end && rows.count == 3);
+    omap_each(row, &rows) {
+        check_value(row.value, first++, size);
+    }
+    omap_deinit(&rows);
+}
+
+static uint64_t bytes_read(void)
+{
+    char line[64] = "";
+    FILE *io = fopen("/proc/thread-self/io", "r");
+    CHECK(io != NULL && fgets(line, sizeof line, io) != NULL && fclose(io) == 0);
+    return strtoull(line + strlen("rchar:"), NULL, 10);
+}
+
+TEST(a_series_keeps_its_snapshot_and_reads_a_large_neighbour_once)
+{
+    struct place place;
+    place_init(&place, ENGINE_ROCKS);
+    struct store_engine *engine = place_open(&place);
+    fill(engine, 0, ROWS, 100);
+    CHECK_EQ(engine->ops->sync(engine), STATUS_OK);
+    fill(engine, ROWS, ROWS + 1, MIB);
+    CHECK_EQ(engine->ops->sync(engine), STATUS_OK);
+    struct store_engine_snapshot *before = engine->ops->snapshot_open(engine);
+    fill(engine, 0, ROWS, 50);
+    uint64_t start = bytes_read();
+    for (unsigned i = 0; i < 100; i++) {
+        check_series(engine, before, i * 37 % (ROWS - 3), 100);
+    }
+    CHECK(bytes_read() - start < 4 * MIB);
+    for (size_t size = 1; size < 4; size++) {
+        fill(engine, 0, 3, size);
+        struct store_engine_snapshot *later = engine->ops->snapshot_open(engine);
+        check_series(engine, later, 0, size);
+        engine->ops->snapshot_close(engine, later);
+    }
+    engine->ops->snapshot_close(engine, before);
+    engine->ops->destroy(engine);
+    place_deinit(&place);
+}
+
 /* ---- damage ---------------------------------------------------------------------------------- */
 
 struct file_name {
