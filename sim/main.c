@@ -294,7 +294,7 @@ static void print_suite_line(uint64_t seed, const struct run_result *r)
                  crashes(r),
                  r->leader_changes);
     print_layout(&r->layout);
-    (void)printf(" hash=%016" PRIx64 "\n", r->hash);
+    (void)printf("%s hash=%016" PRIx64 "\n", r->has_missed_goal ? " goal=missed" : "", r->hash);
 }
 
 /* A run with faults counts as having transactions if at least this many took effect. */

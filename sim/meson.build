@@ -136,6 +136,7 @@ sim_lib = static_library(
         'plans/evictions.c',
         'plans/evictions_story.c',
         'plans/failover.c',
+        'plans/goals.c',
         'plans/hosts.c',
         'plans/hosts_story.c',
         'plans/joins.c',

@@ -738,6 +738,7 @@ void run_phases(struct run *r)
         backups_start(&r->backups);
     }
     work(r);
+    goal_pursue(r);
     heal(r);
     if (r->plan.cache.is_on && is_running(r)) {
         run_evictions(r);

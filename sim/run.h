@@ -185,6 +185,7 @@ struct run_result {
     uint64_t boots;
     uint64_t faults;
     uint64_t leader_changes;
+    bool has_missed_goal;
     bool has_purpose;   /* the event that the plan aims at happened */
     uint64_t snapshots; /* snapshots received */
     uint64_t segments_released;

@@ -20,6 +20,7 @@
 #include "sim/clients/whole_pipelines.h"
 #include "sim/plans/cuts.h"
 #include "sim/plans/failover.h"
+#include "sim/plans/goals.h"
 #include "sim/plans/orphans.h"
 #include "sim/run.h"
 
@@ -64,6 +65,7 @@ struct run {
     struct scenario scenario;
     struct skew skew;
     struct majorities majorities;
+    enum run_content goal;            /* or GOAL_NONE */
     bool contains[RUN_CONTENT_COUNT]; /* as far as a story has noted it */
     bool has_queued; /* A node was seen to fill as many copies at a time as it may. */
     struct prng prng;
@@ -106,5 +108,7 @@ void run_copies(struct run *r);
 void run_copies_restore_all(struct run *r);
 /* Returns whether the event that the plan is meant to cause has happened. */
 bool run_has_purpose(const struct run *r);
+/* Returns true if the run has a goal, and does not contain it yet. */
+bool run_lacks_goal(const struct run *r);
 
 #endif

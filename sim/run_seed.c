@@ -79,7 +79,7 @@ static void on_zk_applied(void *owner,
     zk_history_see(&((struct run *)owner)->znodes.history, index, time_ms, order, answer);
 }
 
-static void make_plan(struct run *r, enum plan_kind forced)
+static void draw_plan(struct run *r, enum plan_kind forced)
 {
     bool has_splits = forced == PLAN_SPLITS;
     uint64_t seed = r->world.seed + (has_splits ? SPLITS_SEED_SHIFT : 0);
@@ -89,6 +89,15 @@ static void make_plan(struct run *r, enum plan_kind forced)
     plan_add_stale_clients(&r->plan, seed);
     plan_add_splits(&r->plan, seed, &r->prng, has_splits);
     plan_add_variant(&r->plan, seed);
+}
+
+static void make_plan(struct run *r, enum plan_kind forced)
+{
+    draw_plan(r, forced);
+    r->goal = goal_pick(forced, &r->plan, r->world.seed);
+    while (!goal_fits(r->goal, &r->plan, r->world.seed)) {
+        draw_plan(r, forced);
+    }
 }
 
 static void run_init(struct run *r)
@@ -126,7 +135,7 @@ static void run_init(struct run *r)
     disk_filler_init(&r->disk_filler, &r->network);
     orphans_init(&r->orphans, &r->network, &r->watch, &r->deals);
     deaths_init(&r->deaths, &r->network);
-    carriers_init(&r->carriers, &r->faults);
+    carriers_init(&r->carriers, &r->faults, (unsigned)r->goal - RUN_CARRIER_KILLED);
     dying_clients_init(&r->dying_clients, &r->network, &plan->dying_clients);
     writers_init(&r->writers, &r->network, plan->has_writers);
     slow_reads_init(&r->slow_reads, &r->network);
@@ -316,7 +325,7 @@ static void note_streams(const struct run *r, bool out_contains[RUN_CONTENT_COUN
 
 static void note_evictions(const struct run *r, bool out_contains[RUN_CONTENT_COUNT])
 {
-    if (r->cache.has_evicted) {
+    if (cache_has_evicted(&r->cache)) {
         out_contains[RUN_EVICTIONS] = true;
         out_contains[RUN_EVICTED_PAGES] = r->cache.paged_evicted > 0;
         out_contains[RUN_EVICTED_WATCHES] = r->cache.watches_evicted > 0;
@@ -522,6 +531,11 @@ static struct run_result run_result(const struct run *r)
     return result;
 }
 
+bool run_lacks_goal(const struct run *r)
+{
+    return r->goal != GOAL_NONE && !r->world.is_failed && !run_result(r).contains[r->goal];
+}
+
 /* The new cluster has a world of its own, with another seed, or it would draw the same ids. */
 static void restore(struct run *old, struct run_result *result)
 {
@@ -531,8 +545,13 @@ static void restore(struct run *old, struct run_result *result)
     r->world.trace_hash = old->world.trace_hash;
     r->world.round_trip_us = old->world.round_trip_us;
     r->prng = world_prng(&r->world, PURPOSE_OPTIONS);
-    plan_init_restore(&r->plan, &old->plan, old->world.now_us, &r->prng);
+    r->goal = old->goal;
+    do {
+        plan_init_restore(&r->plan, &old->plan, old->world.now_us, &r->prng);
+    } while (!goal_fits_restore(r->goal, &r->plan));
     run_init(r);
+    r->restorer.must_abort = r->goal == RUN_ABORTED;
+    r->restorer.must_resume = r->goal == RUN_RESUMED;
     run_restore_phases(r, &old->backups);
     result->is_failed = r->world.is_failed;
     memcpy(result->failure, r->world.failure, sizeof result->failure);
@@ -584,5 +603,6 @@ void run_seed(uint64_t seed,
     if (r.plan.kind == PLAN_BACKUPS && !r.world.is_failed) {
         restore(&r, out_result);
     }
+    out_result->has_missed_goal = r.goal != GOAL_NONE && !out_result->contains[r.goal];
     run_deinit(&r);
 }

@@ -28,6 +28,7 @@ CACHE = 20_000  # From this seed on, some runs of most plans have a cache with a
 STEPS_OF_A_MOVE = ["proposer", "metadata_leader", "group_leader", "source", "target", "hand_over"]
 
 # For the start of a line of counts: the least sum of each count, where "*" stands for all others.
+# What is rare needs a goal (sim/plans/goals.c).
 Quotas = dict[str, dict[str, int]]
 
 

@@ -239,8 +239,8 @@ static void fail_domain(struct story *s, unsigned victim)
     struct run *r = s->run;
     unsigned host = machines_with(r, victim, FAILURE_HOST);
     bool has_zones = s->has_operator && !r->majorities.are_few[FAILURE_ZONE];
-    unsigned machines =
-        has_zones && prng_chance(&r->prng, 700) ? machines_with(r, victim, FAILURE_ZONE) : host;
+    bool is_zone = has_zones && (prng_chance(&r->prng, 700) || r->goal == RUN_OUTAGE_OF_ZONE);
+    unsigned machines = is_zone ? machines_with(r, victim, FAILURE_ZONE) : host;
     for (unsigned i = 0; i < r->plan.nodes; i++) {
         if (i != victim && (machines >> i & 1) != 0 && r->nodes[i].is_up) {
             note(s, (host >> i & 1) != 0 ? RUN_OUTAGE_OF_HOST : RUN_OUTAGE_OF_ZONE, true);
@@ -339,6 +339,40 @@ static void strike_at_five(struct story *s)
     (r->plan.hosts[0] == 0 || prng_chance(&r->prng, 600) ? fail_pair : fail_domain)(s, victim);
 }
 
+/* Returns a machine with a running sibling, if there is one. */
+static unsigned pick_sibling(struct run *r)
+{
+    for (unsigned i = 0; i < r->plan.nodes; i++) {
+        for (unsigned j = 0; j < i; j++) {
+            if (r->nodes[i].is_up && r->nodes[j].is_up &&
+                (machines_with(r, i, FAILURE_HOST) >> j & 1) != 0) {
+                return i;
+            }
+        }
+    }
+    return run_pick_node(r);
+}
+
+/* One more outage brings the run's goal about. */
+static void strike_for_goal(struct story *s)
+{
+    struct run *r = s->run;
+    if (r->plan.kind == PLAN_HOSTS) {
+        fail_domain(s, pick_sibling(r));
+        return;
+    }
+    r->admin.orders.copies = MAP_COPIES_MAX;
+    come_to_rest(s);
+    if (r->goal == RUN_OUTAGE_TO_THREE) {
+        uint64_t until_us = time_in(s, REST_PATIENCE_US);
+        r->admin.orders.copies = MAP_COPIES_DEFAULT;
+        while (is_before(s, until_us) && map_copies(r->watch.roster.map) == MAP_COPIES_MAX) {
+            run_for(r, MS_US);
+        }
+    }
+    fail_pair(s, run_pick_node(r));
+}
+
 void run_hosts(struct run *r)
 {
     struct story s = {.run = r};
@@ -356,6 +390,10 @@ void run_hosts(struct run *r)
         }
     }
     come_to_rest(&s);
+    if (run_lacks_goal(r)) {
+        strike_for_goal(&s);
+        come_to_rest(&s);
+    }
     world_cancel(&r->world, &s.asker);
     asker_deinit(&s.asker);
 }

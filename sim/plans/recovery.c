@@ -222,7 +222,8 @@ static void strike(struct loss *v)
 {
     struct prng *p = &v->r->prng;
     pick_lost(v);
-    bool loses_split = v->has_splits && !v->has_users && prng_chance(p, 600);
+    bool loses_split =
+        v->has_splits && !v->has_users && (prng_chance(p, 600) || run_lacks_goal(v->r));
     v->is_current = !loses_split && prng_chance(p, 400);
     if (loses_split) {
         split_behind_logs(v);
@@ -495,8 +496,8 @@ void run_recovery(struct run *r)
 {
     struct loss *v = mem_alloc_zero(sizeof *v);
     v->r = r;
-    v->has_splits = prng_chance(&r->prng, 400);
-    v->has_users = prng_chance(&r->prng, 300);
+    v->has_splits = prng_chance(&r->prng, 400) || r->goal == RUN_RECOVERY_SPLIT;
+    v->has_users = prng_chance(&r->prng, 300) && r->goal != RUN_RECOVERY_SPLIT;
     v->are_alive = prng_chance(&r->prng, 300);
     v->only_loads = prng_chance(&r->prng, 150);
     loss_clients_init(v);

@@ -17,6 +17,7 @@
 #define FOUNDERS 3u
 #define ROUNDS 2u
 #define WRITES_MIN 10u
+#define GOAL_ROUNDS_MAX 4u
 #define TICK_US (100 * MS_US)
 #define ANSWER_US (2 * SECOND_US)
 /* This is well beyond the 8 s for which new founders wait. */
@@ -425,6 +426,13 @@ void run_volumes(struct run *r)
             waver(&v);
         } else {
             strike(&v, prng_chance(&r->prng, 400) ? ALL_FOUNDERS : some);
+        }
+    }
+    for (unsigned round = 0; round < GOAL_ROUNDS_MAX && run_lacks_goal(r); round++) {
+        if (r->goal == RUN_VOLUME_LATE) {
+            waver(&v);
+        } else {
+            strike(&v, ALL_FOUNDERS);
         }
     }
     each_machine(e, &v, ALL) {

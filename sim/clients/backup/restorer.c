@@ -165,6 +165,9 @@ static void on_received(struct tool *t, struct bytes reply)
     } else if (r->awaits_begin && tool_is_served(reply) && r->phase == RESTORER_EMPTY) {
         r->phase = RESTORER_CLOSED;
         r->loads++;
+        if (r->must_resume || (r->must_abort && !r->has_aborted)) {
+            tool_kill(t);
+        }
         r->is_racing = false;
         if (r->has_written) {
             world_fail(t->world, "a load begins in a cluster that is not empty");
@@ -212,6 +215,12 @@ static void rehearse(struct restorer *r)
     }
 }
 
+static bool wants_abort(struct restorer *r)
+{
+    return (r->must_abort && !r->has_aborted) ||
+           (r->tool.faults->is_on && prng_chance(&r->tool.prng, 300));
+}
+
 static enum status restore_once(struct restorer *r, const struct restore_options *options)
 {
     struct tool *t = &r->tool;
@@ -257,7 +266,7 @@ static void run(void *ctx)
         } else if (s != STATUS_IO && s != STATUS_BUSY && r->aborts == 0 &&
                    r->phase != RESTORER_ENDING) {
             world_fail(t->world, "a restore fails: %s", t->link.error.text);
-        } else if (r->phase == RESTORER_CLOSED && t->faults->is_on && prng_chance(&t->prng, 300)) {
+        } else if (r->phase == RESTORER_CLOSED && wants_abort(r)) {
             bool awaits = false;
             r->has_aborted |= backup_restore_abort(&t->link, &options, &awaits) == STATUS_OK;
         }

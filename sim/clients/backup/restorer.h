@@ -17,6 +17,8 @@ enum restorer_phase {
 
 struct restorer {
     enum restorer_phase phase;
+    bool must_resume; /* For this and the next, a process is killed once its load has begun. */
+    bool must_abort;
     bool has_resumed; /* A process has found a part of its work done. */
     bool has_aborted;
     bool has_refused; /* The outsider got LOADING. */

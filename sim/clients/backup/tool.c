@@ -236,6 +236,12 @@ bool tool_end_process(struct tool *t)
     return was_killed;
 }
 
+void tool_kill(struct tool *t)
+{
+    t->is_killed = true;
+    t->calls_until_kill = 0;
+}
+
 void tool_strike(struct tool *t)
 {
     const struct sim_network *n = t->faults->network;

@@ -60,6 +60,8 @@ void tool_begin_process(struct tool *t, uint64_t calls, unsigned per_mille);
 bool tool_end_process(struct tool *t);
 /* Amid faults, crashes a node in a moment or cuts it off. It is often that of the connection. */
 void tool_strike(struct tool *t);
+/* Kills the process at once, even after healing. */
+void tool_kill(struct tool *t);
 
 /* Sends commands to any node. Lends `count` replies in RESP2, or nothing if it has lost the node.
  */

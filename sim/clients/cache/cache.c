@@ -216,6 +216,11 @@ void cache_drain(struct cache *c)
     }
 }
 
+bool cache_has_evicted(const struct cache *c)
+{
+    return c->is_draining ? c->has_evicted : tally_is_contained(&c->evictions.applied);
+}
+
 void cache_read_all(struct cache *c, unsigned node)
 {
     if (!c->has_level) {

@@ -88,6 +88,7 @@ void cache_start(struct cache *c);
 void cache_see(struct cache *c, uint8_t database, struct bytes key, const struct object *object);
 /* Makes the clients wait for their outstanding replies and then close. The listener stays. */
 void cache_drain(struct cache *c);
+bool cache_has_evicted(const struct cache *c);
 /* Starts to read every key through the node. */
 void cache_read_all(struct cache *c, unsigned node);
 bool cache_is_idle(const struct cache *c);
