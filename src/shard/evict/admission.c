@@ -104,6 +104,20 @@ static enum shard_room room_for(struct shard *s, const struct shard_request *r, 
     return r->write.proposal > s->proposals.applied ? SHARD_ROOM_SOON : SHARD_ROOM_NONE;
 }
 
+/*
+ * What a write copies may itself be in flight, and so not in the rows yet. If that is a copy too,
+ * the room that it has taken says nothing about its size.
+ */
+static uint64_t guess_source(struct shard *s, uint64_t found_bytes)
+{
+    uint64_t bytes = shard_room_taken(s);
+    if (bytes > 0 && found_bytes == 0) {
+        bytes = MAX(bytes, s->admission->copy_bytes);
+    }
+    s->admission->copy_bytes = MAX(bytes, found_bytes);
+    return bytes;
+}
+
 static void pass_on(struct shard *s,
                     struct shard_request *r,
                     struct shard_command *c,
@@ -119,8 +133,7 @@ static void pass_on(struct shard *s,
     }
     uint64_t token = r->order_token;
     uint64_t copied = d.copies ? shard_rows_bytes(s, c->command, r->bytes) : 0;
-    /* What it copies may itself be in flight, and so not in the rows yet. */
-    uint64_t guessed = d.further + (d.copies ? shard_room_taken(s) : 0);
+    uint64_t guessed = d.further + (d.copies ? guess_source(s, copied) : 0);
     if (!has_keys && lock_queue_write(s, r, c)) {
         return; /* It takes no room while it waits for locks, and asks again afterwards. */
     }

@@ -17,6 +17,7 @@ struct shard_admission {
     /* These are the order token and the proposal of the last write that may have made room. */
     uint64_t freeing_token;
     uint64_t freeing_proposal;
+    uint64_t copy_bytes;   /* the size that the last copy was taken to have */
     bool holds_lock_queue; /* A write there lacks nothing but room. */
 };
 

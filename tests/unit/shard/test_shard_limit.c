@@ -201,6 +201,26 @@ TEST(a_copy_counts_a_source_that_is_still_in_flight)
     stop_limited();
 }
 
+TEST(a_chain_of_copies_keeps_its_size_when_its_origin_is_applied)
+{
+    struct shard_world *w = start_limited(ROOMY);
+    struct ask asks[3];
+    ask(w, &asks[0], "SETRANGE a 4999 v");
+    shard_eviction_report(w->shard, shard_limit(w->shard)->version);
+    world_turn(w);
+    ask(w, &asks[1], "COPY a b");
+    world_apply_all(w);
+    check_reply(&asks[0], ":5000\r\n");
+    CHECK(!asks[1].is_done);
+    uint64_t before = census->in_flight;
+    ask(w, &asks[2], "COPY b c");
+    CHECK(census->in_flight >= before + 5000);
+    take_turn(w);
+    check_reply(&asks[1], ":1\r\n");
+    check_reply(&asks[2], ":1\r\n");
+    stop_limited();
+}
+
 TEST(joined_scripts_that_add_too_much_are_sent_back)
 {
     struct shard_world *w = start_limited(ROOMY);
