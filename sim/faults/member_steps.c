@@ -8,6 +8,7 @@
 /* A node with more groups is looked at only in some of its turns, which saves time. */
 #define GROUPS_FEW 8u
 #define LOOK_PER_MILLE 80
+#define SOURCE_CRASHES_MAX 8u
 #define JOB_OPERATIONS_MAX 5u
 #define JOIN_OPERATIONS_MAX 20u
 /* A crash that waits for a disk job is called off after this time, as things have changed. */
@@ -162,6 +163,8 @@ static void aim(struct steps *s, uint64_t now_us)
     for (unsigned i = 0; i < STEP_COUNT; i++) {
         s->aimed |= bit((enum step)i, prng_chance(&s->prng, table[i].per_mille));
     }
+    /* A long snapshot would otherwise lose its sender each time, and no move could end. */
+    s->aimed &= ~bit(STEP_SOURCE, s->count[STEP_SOURCE] >= SOURCE_CRASHES_MAX);
 }
 
 /* A guest stores its map within one turn, so that crash has to be planned while it still waits. */
