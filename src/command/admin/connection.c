@@ -21,7 +21,6 @@ static enum command_result quit_run(struct command_call *call);
 const struct command command_table_connection[] = {
     {
         .name = "ping",
-        .outage = OUTAGE_OBSERVES,
         .is_of_sentinel = true,
         .serves_subscribers = true,
         .runs_on_any_node = true,

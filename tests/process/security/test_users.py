@@ -276,7 +276,7 @@ def test_restarts() -> None:
     first = cluster.nodes[0]
     launch(first)
     lines = [
-        "ECHO local",
+        "PING",
         "GET app:key",
         "AUTH default any",
         "ACL LIST",

@@ -295,6 +295,7 @@ static void start_provisionally(const char *rules_of_ann)
 TEST(the_last_known_users_let_a_client_only_observe)
 {
     static const char *const lines[] = {
+        "PING\r\n",
         "GET a\r\n",
         "SUBSCRIBE a\r\n",
         "MONITOR\r\n",
@@ -304,11 +305,11 @@ TEST(the_last_known_users_let_a_client_only_observe)
         "CONFIG SET timeout 1\r\n",
         "SHUTDOWN\r\n",
     };
-    start_provisionally("on >a ~* &* +@all -ping");
+    start_provisionally("on >a ~* &* +@all -@dangerous");
     CHECK_SAYS(&a, "SELECT 1\r\nCLIENT SETNAME x\r\n", OK OK);
     CHECK_SAYS(&a,
-               "PING\r\n",
-               "-NOPERM this user has no permissions to run the 'ping' command\r\n");
+               "INFO\r\n",
+               "-NOPERM this user has no permissions to run the 'info' command\r\n");
     CHECK_SAYS(&a, "SLOWLOG GET\r\n", DOWN SESSION_NO_USERS "\r\n");
     for (size_t i = 0; i < COUNT_OF(lines); i++) {
         CHECK_SAYS(&a, lines[i], "");
@@ -340,7 +341,7 @@ TEST(a_password_that_the_node_has_missed_is_not_called_wrong)
     start();
     install(CLOSED, 1, "on >a");
     miss_nodes_after(ACL_LEASE_MS);
-    CHECK_SAYS(&a, "PING\r\nAUTH ann b\r\n", NOAUTH);
+    CHECK_SAYS(&a, "INFO\r\nAUTH ann b\r\n", NOAUTH);
     hash();
     miss_nodes_after(1);
     CHECK(!fake_env_run(&s.below.env));
@@ -355,12 +356,12 @@ TEST(observers_wait_only_once_if_no_node_is_missing)
     start_as_ann("on nopass +@all");
     for (int outage = 0; outage < 2; outage++) {
         pass(&s, ACL_LEASE_MS);
-        CHECK_SAYS(&a, "PING\r\n", "");
+        CHECK_SAYS(&a, "CLIENT SETNAME x\r\n", "");
         server_set_missing(&s.server, NULL);
         pass(&s, 1200);
         CHECK_TEXT(heard(&a), "");
         server_set_missing(&s.server, NULL);
-        CHECK_SAYS(&a, "PING\r\n", "+PONG\r\n+PONG\r\n");
+        CHECK_SAYS(&a, "CLIENT SETNAME x\r\n", OK OK);
         renew();
         settle(&s);
     }
@@ -372,7 +373,7 @@ TEST(a_node_that_has_only_heard_of_users_shows_nothing)
     start();
     s.server.acl.state = ACL_GUARDED;
     miss_nodes_after(1);
-    CHECK_SAYS(&a, "PING\r\n", "");
+    CHECK_SAYS(&a, "INFO\r\n", "");
     pass(&s, TIMEOUT_MS);
     CHECK_BEGINS(heard(&a), DOWN);
     stop();
