@@ -86,7 +86,8 @@ static void keep_memory(struct user *user, struct user *old)
 static void keep_memories(const struct acl *acl, struct users *users)
 {
     for (size_t i = 0; i < users->count; i++) {
-        keep_memory(users->all[i], users_find(&acl->users, buf_bytes(&users->all[i]->name)));
+        keep_memory(users->all[i],
+                    users_find(acl_last_users(acl), buf_bytes(&users->all[i]->name)));
     }
 }
 

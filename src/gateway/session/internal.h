@@ -98,6 +98,8 @@ enum admission session_admit_in_outage(struct session *session,
                                        struct buf *reply);
 void session_refuse_without_users(struct session *session, struct buf *reply);
 void session_forget_login(struct session *session);
+/* The users must be current. A login that fails, or needs scrypt, is left to its next command. */
+void server_confirm_logins(struct server *s);
 
 /* cluster_mode.c: Call these only for a client with a topology. */
 /* Refuses an admitted command with MOVED if that is due and safe. */

@@ -87,6 +87,7 @@ void server_resume_ready(struct server *s)
     if (s->awaits_users && acl_is_current(&s->acl, env_now_us(s->env))) {
         s->awaits_users = s->are_users_overdue = false;
         s->users_awaited_us = 0;
+        server_confirm_logins(s);
         try_all_again(s);
         list_each(link, &s->active) {
             session_block_release(session_of_active(link));

@@ -206,6 +206,38 @@ void session_forget_login(struct session *session)
     }
 }
 
+static void confirm_login(struct session *session, const struct user *user)
+{
+    const struct acl *acl = &session->server->acl;
+    reached("server: a provisional login is confirmed");
+    ensure(acl_last_users(acl) == &acl->users);
+    session->client.user = user;
+    session->client.login = CLIENT_LOGIN_PROVED;
+    session_forget_login(session);
+}
+
+/* An idle connection needs its user too, for CLIENT KILL, and to outlast a change of password. */
+void server_confirm_logins(struct server *s)
+{
+    list_each(link, &s->sessions) {
+        struct session *session = session_of(link);
+        bool is_sure = false;
+        if (is_provisional(session)) {
+            const struct user *user = last_known(session, session->provisional->user);
+            if (acl_knows_password(&s->acl, user, &session->provisional->digest, &is_sure)) {
+                confirm_login(session, user);
+            }
+        }
+    }
+}
+
+/* AUTH would answer that there is no password, but the node may have missed the first one. */
+static bool seems_needless(const struct session *session, const struct txn_command *c)
+{
+    return c->arg_count == 2 &&
+           (last_known(session, bytes_of_text(USER_DEFAULT))->flags & USER_NOPASS) != 0;
+}
+
 /*
  * A password that seems wrong may be new, and clients give up for good after WRONGPASS. So it waits
  * for the users, unless it is from a browser, which must be made to ask for another.
@@ -217,7 +249,8 @@ static enum admission log_in_provisionally(struct session *session,
 {
     struct digest digest;
     /* What a connection has begun as its user must go on following that user's changes (ACL-4). */
-    if (session->client.login >= CLIENT_LOGIN_IMPLIED || session->deadline.doubts_login) {
+    if (session->client.login >= CLIENT_LOGIN_IMPLIED || session->deadline.doubts_login ||
+        seems_needless(session, c)) {
         return await_users(session, c->command, reply);
     }
     if (session_awaits_scrypt(session, given)) {
@@ -234,6 +267,7 @@ static enum admission log_in_provisionally(struct session *session,
     session->provisional->digest = digest;
     session->provisional->user = bytes_copy(session->provisional->text, given->user);
     session->client.login = CLIENT_LOGIN_PROVISIONAL;
+    session->server->awaits_users = true;
     return ADMISSION_GRANTED;
 }
 
@@ -256,11 +290,7 @@ static enum admission check_login(struct session *session, struct buf *reply)
         return ADMISSION_REFUSED;
     }
     if (acl_is_current(acl, session->taken_us)) {
-        reached("server: a provisional login is confirmed");
-        ensure(acl_last_users(acl) == &acl->users);
-        session->client.user = user;
-        session->client.login = CLIENT_LOGIN_PROVED;
-        session_forget_login(session);
+        confirm_login(session, user);
     }
     return ADMISSION_GRANTED;
 }

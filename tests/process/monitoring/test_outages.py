@@ -72,7 +72,14 @@ def test_the_last_known_users_may_observe_also_after_a_restart():
     for node in others:
         node.kill()
     await_event(survivor, "majority_lost")
-    wait_until(lambda: b"scraper" in copy.read_bytes(), WAIT_SECONDS, "the users are saved")
+
+    def is_saved() -> bool:
+        try:
+            return b"scraper" in copy.read_bytes()
+        except FileNotFoundError:  # The node is replacing it.
+            return False
+
+    wait_until(is_saved, WAIT_SECONDS, "the users are saved")
     check_only_observed(survivor)
 
     def restart():
@@ -88,9 +95,10 @@ def test_the_last_known_users_may_observe_also_after_a_restart():
     copy.write_bytes(whole)
     restart()
     check_only_observed(survivor)
-    with log_in(survivor, "secret") as early:
+    with log_in(survivor, "secret") as early, log_in(survivor, "scraper word"):
         launch(*others)
         check_eq(settled(early, "SET a b"), "OK", "a write after the outage")
+        check_eq(say(early, "CLIENT KILL USER scraper"), 1, "idle connections with their user")
 
 
 def test_an_outage_with_a_password():

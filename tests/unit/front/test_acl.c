@@ -336,6 +336,27 @@ TEST(a_provisional_login_ends_with_its_password)
     }
 }
 
+TEST(an_idle_login_is_confirmed_when_the_outage_ends)
+{
+    start_provisionally("on >a +@all");
+    renew();
+    settle(&s);
+    install(OPEN, 1, "on >b +@all");
+    CHECK_SAYS(&a, "ACL WHOAMI\r\n", "$3\r\nann\r\n");
+    stop();
+}
+
+TEST(a_node_that_may_have_missed_the_first_password_does_not_deny_it)
+{
+    start();
+    s.server.acl.state = ACL_UNSURE;
+    miss_nodes_after(1);
+    CHECK_SAYS(&a, "AUTH first\r\n", "");
+    miss_nodes_after(OUTAGE_WAIT_MS);
+    CHECK_BEGINS(heard(&a), DOWN);
+    stop();
+}
+
 TEST(a_password_that_the_node_has_missed_is_not_called_wrong)
 {
     start();
