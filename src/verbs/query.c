@@ -60,13 +60,24 @@ enum status query_ask(struct asker *a, const char *address, const struct questio
 enum status query_ask_any(struct asker *a, const struct question *q)
 {
     struct error all = {0};
+    struct question strict = *q;
+    uint32_t last_resort = a->nodes->count;
+    strict.needs_current_users = a->nodes->count > 1 && a->password[0] != '\0';
     for (uint32_t i = 0; i < a->nodes->count; i++) {
-        enum status s = query_try(a, ask_current(a), q);
+        enum status s = query_try(a, ask_current(a), &strict);
         if (s == STATUS_OK) {
             return s;
         }
+        bool is_unconfirmed = a->refusal == CLIENT_CLUSTER_DOWN && a->head.text.size == 0;
+        if (strict.needs_current_users && is_unconfirmed) {
+            last_resort = MIN(last_resort, a->current);
+        }
         error_join(&all, s, a->error.text);
         ask_turn_to_next(a);
+    }
+    if (last_resort < a->nodes->count) {
+        a->current = last_resort;
+        return query_ask(a, ask_current(a), q);
     }
     a->error = all;
     return advise(a, all.code);

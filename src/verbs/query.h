@@ -25,7 +25,8 @@ MUST_CHECK enum status query_try(struct asker *a, const char *address, const str
 MUST_CHECK enum status query_ask(struct asker *a, const char *address, const struct question *q);
 /*
  * Asks the nodes of --connect in turn until one answers without an error. That one is the current
- * node from then on. The command must be safe to repeat.
+ * node from then on. The command must be safe to repeat. A node that cannot confirm the login is
+ * asked last, because it is likely to be cut off.
  */
 MUST_CHECK enum status query_ask_any(struct asker *a, const struct question *q);
 /* Fetches the map as query_ask_any would. The caller destroys it. */

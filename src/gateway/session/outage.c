@@ -248,8 +248,8 @@ static enum admission log_in_provisionally(struct session *session,
                                            struct buf *reply)
 {
     struct digest digest;
-    /* What a connection has begun as its user must go on following that user's changes (ACL-4). */
-    if (session->client.login >= CLIENT_LOGIN_IMPLIED || session->deadline.doubts_login ||
+    /* Only the first login of a connection may be provisional (ACL-10). */
+    if (session->client.login >= CLIENT_LOGIN_PROVISIONAL || session->deadline.doubts_login ||
         seems_needless(session, c)) {
         return await_users(session, c->command, reply);
     }

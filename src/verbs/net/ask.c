@@ -71,6 +71,7 @@ enum status ask_node(struct asker *a, const char *address, const struct question
                                      .keeps_waiting = q->keeps_waiting,
                                      .owner = q->owner,
                                      .timeout_ms = q->timeout_ms,
+                                     .needs_current_users = q->needs_current_users,
                                      .is_timeout_total = true};
     struct remote *c = NULL;
     struct bytes reply = {0};

@@ -37,6 +37,7 @@ struct asker {
 struct question {
     const char *words[ASK_WORDS_MAX + 1]; /* up to the first NULL */
     unsigned timeout_ms;
+    bool needs_current_users; /* see struct remote_options */
     /* If set, it is called after each ASK_QUIET_MS of silence. It may ask; false ends the call. */
     bool (*keeps_waiting)(void *owner);
     void *owner;

@@ -30,6 +30,7 @@ static enum status open_current(struct link *l)
                                      .address = ask_current(l->asker),
                                      .error = &l->port.error,
                                      .input_bytes_max = INPUT_BYTES_MAX,
+                                     .needs_current_users = true,
                                      .timeout_ms = ASK_TIMEOUT_MS};
     enum status s = remote_open(&options, &l->remote);
     if (s != STATUS_OK) {

@@ -378,6 +378,9 @@ enum status remote_open(const struct remote_options *options, struct remote **ou
     enum status s = dial(c);
     s = s == STATUS_OK && a->tls != NULL ? shake_hands(c, a->tls) : s;
     s = s == STATUS_OK && a->password[0] != '\0' ? log_in(c, a) : s;
+    if (s == STATUS_OK && a->password[0] != '\0' && options->needs_current_users) {
+        s = log_in(c, a); /* A second login waits for them (ACL-10), and needs no right. */
+    }
     if (s != STATUS_OK) {
         remote_close(c);
         return s;

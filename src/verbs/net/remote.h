@@ -20,8 +20,9 @@ struct remote_options {
     /* If set, it is called after each ASK_QUIET_MS of silence, and false ends the wait. */
     bool (*keeps_waiting)(void *owner);
     void *owner;
-    unsigned timeout_ms;   /* for each silence */
-    bool is_timeout_total; /* The timeout is for the connection's whole life instead. */
+    unsigned timeout_ms;      /* for each silence */
+    bool is_timeout_total;    /* The timeout is for the connection's whole life instead. */
+    bool needs_current_users; /* A login that is only provisional fails with BUSY. */
 };
 
 struct remote;

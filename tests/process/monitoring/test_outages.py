@@ -7,7 +7,7 @@ from pathlib import Path
 import helpers  # noqa: F401
 from certificates import tool
 from cluster import Cluster, as_dict
-from lib import BINARY, ReplyError, check, check_eq, long, run, wait_until
+from lib import BINARY, ReplyError, Server, check, check_eq, long, run, wait_until
 from logins import ask, check_error, launch, log_in, ok, paused, say, settled, whole_log
 from test_http import WITH_KEYS, WITHOUT_KEYS, Web, with_http
 
@@ -34,6 +34,20 @@ def check_named(node):
     check("NOAUTH" in verb("status").stderr, "a stranger is told to log in")
     said = verb("nodes", "--pass", "wrong")
     check("(missing nodes: 2,3)" in said.stderr and "password is wrong" in said.stderr, said)
+
+
+def check_asked_last(node):
+    def status():
+        nodes = f"127.0.0.1:{node.port},127.0.0.1:{serving.port}"
+        said = tool(BINARY, "status", "--pass", "secret", "--connect", nodes)
+        check_eq(said.returncode, 0, said.stderr)
+        return said.stdout
+
+    serving = Server().start()
+    ok(serving.client(), "CONFIG SET requirepass secret")
+    check("no majority in" not in status(), "a node that serves is passed over")
+    serving.kill()
+    check("no majority in" in status(), "the last node is not asked")
 
 
 def check_only_observed(node):
@@ -109,6 +123,7 @@ def test_an_outage_with_a_password():
     killed.kill()
     await_event(survivor, "majority_lost")
     check_named(survivor)
+    check_asked_last(survivor)
     elections = len(lines(survivor, "leader_elected group=0"))
     launch(killed, stopped)
     check_eq(settled(log_in(survivor, "secret"), "SET a b"), "OK", "a write afterwards")
