@@ -83,12 +83,34 @@ static void add_name(struct names *n, struct bytes name)
     }
 }
 
+static void add_aliases(struct names *n, const char *words)
+{
+    while (words[0] != '\0') {
+        add_name(n, take_word(&words));
+    }
+}
+
+/* Lists of blocked sites give foreign names to loopback and wildcard addresses. */
+static void add_host(struct names *n, struct bytes host)
+{
+    char lower[ADDRESS_BYTES] = "";
+    if (host.size == 0 || host.size >= sizeof lower || address_host_is_loopback(host) ||
+        address_host_is_any(host)) {
+        return;
+    }
+    for (size_t i = 0; i < host.size; i++) {
+        lower[i] = (char)tolower(host.data[i]);
+    }
+    add_name(n, host);
+    read_lines(HOSTS_FILE, lower, add_aliases, n);
+}
+
 /* The words are names or addresses, and may be NULL. */
 static void add_names(struct names *n, const char *words)
 {
     while (words != NULL && words[0] != '\0') {
         struct bytes word = take_word(&words);
-        add_name(n, address_port(word) != 0 ? address_bare_host(word) : word);
+        add_host(n, address_port(word) != 0 ? address_bare_host(word) : word);
     }
 }
 
@@ -99,13 +121,10 @@ void own_names_find(const struct options *o, struct buf *out)
     read_lines(RESOLVER_FILE, "domain", add_domains, &n);
     buf_append(&n.domains, "", 1);
 
+    read_lines(HOSTS_FILE, "localhost", add_aliases, &n);
     char machine[ADDRESS_BYTES] = "";
     if (gethostname(machine, sizeof machine - 1) == 0) {
-        for (char *c = machine; *c != '\0'; c++) {
-            *c = (char)tolower((unsigned char)*c);
-        }
         add_names(&n, machine);
-        read_lines(HOSTS_FILE, machine, add_names, &n);
     }
     const char *texts[] = {o->host_name,
                            o->node.announce_host,

@@ -22,6 +22,7 @@ from lib import (
     REPLY_SECONDS,
     START_SECONDS,
     Server,
+    Skipped,
     allow_files,
     check,
     check_eq,
@@ -205,6 +206,24 @@ def test_the_port_answers_to_the_names_of_its_node():
         said = Web(node.http).expect(421, "/metrics", Host=f"{host}:1")
         check(f'--http-hosts {host}"' in said, said)
     check_eq(node.stop(), 0, "the exit status")
+
+
+def test_the_port_answers_to_aliases_in_the_hosts_file():
+    hosts = os.path.join(temp_dir(), "hosts")
+    with open(hosts, "w") as out:
+        out.write("127.0.0.1 localhost here.test\n127.0.0.1 blocked.test\n192.0.2.1 db1.test\n")
+        out.write("192.0.2.2 long.test BOX # comment.test\n192.0.2.11 other.test\n")
+    script = 'mount --bind "$0" /etc/hosts && exec "$@"'
+    private = ["unshare", "--mount", "sh", "-c", script, hosts]
+    if tool(*private, "true").returncode != 0:
+        raise Skipped("no right to mount a file")
+    node = with_http(Server(), "--announce-host", "192.0.2.1", "--host", "Box")
+    node.environment = private
+    node.start()
+    for host in "here.test", "db1.test", "db1", "long.test":
+        Web(node.http).expect(200, "/metrics", Host=host)
+    for host in "blocked.test", "comment.test", "other.test":
+        Web(node.http).expect(421, "/metrics", Host=host)
 
 
 def test_foreign_hosts_and_bad_requests_are_refused():
