@@ -58,5 +58,10 @@ enum client_error client_error_of(const struct resp_value *reply)
 bool client_error_is_transient(enum client_error e)
 {
     return e == CLIENT_TRY_AGAIN || e == CLIENT_CLUSTER_DOWN || e == CLIENT_UNKNOWN_RESULT ||
-           e == CLIENT_CLOCK_AHEAD || e == CLIENT_NOT_FORMED || e == CLIENT_NOT_JOINED;
+           e == CLIENT_CLOCK_AHEAD || e == CLIENT_NO_ROOM || client_error_is_of_guest(e);
+}
+
+bool client_error_is_of_guest(enum client_error e)
+{
+    return e == CLIENT_NOT_FORMED || e == CLIENT_NOT_JOINED;
 }

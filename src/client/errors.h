@@ -39,5 +39,7 @@ enum client_error client_error_of(const struct resp_value *reply);
 enum client_error client_error_of_text(struct bytes text);
 /* Returns true if a command that is safe to repeat may succeed soon, perhaps on another node. */
 bool client_error_is_transient(enum client_error e);
+/* Returns true if the node is no member yet, and so of as little use as one that is down. */
+bool client_error_is_of_guest(enum client_error e);
 
 #endif

@@ -61,6 +61,9 @@ static uint64_t left_until(uint64_t end_ms)
 static enum status ask(struct asker *a, const struct question *q)
 {
     enum status s = ask_node(a, ask_current(a), q);
+    if (client_error_is_of_guest(a->refusal)) {
+        return a->error.code = STATUS_IO;
+    }
     if (s != STATUS_OK || a->refusal == CLIENT_NO_ERROR) {
         return s;
     }

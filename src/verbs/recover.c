@@ -69,7 +69,12 @@ static enum status exchange(struct recovery *r, const char *mode)
         remote_close(c);
     }
     a->rest = buf_bytes(&a->reply);
-    return s == STATUS_OK ? resp_value_read(&a->rest, &a->head) : s;
+    s = s == STATUS_OK ? resp_value_read(&a->rest, &a->head) : s;
+    /* A lost node that has come back empty waits for this very recovery. */
+    if (s == STATUS_OK && client_error_is_of_guest(client_error_of(&a->head))) {
+        return ask_explain(&a->error, STATUS_IO, ask_current(a), a->head.text, NULL);
+    }
+    return s;
 }
 
 static bool may_pass(enum client_error error)
