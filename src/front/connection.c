@@ -388,6 +388,9 @@ static void on_read(struct env_conn *conn, struct bytes bytes)
 static void on_ended(struct env_conn *conn)
 {
     struct connection *c = conn->owner;
+    if (c->is_spare) {
+        connection_end_spare_input(c);
+    }
     session_end_input(&c->session);
 }
 

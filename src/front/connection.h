@@ -125,6 +125,8 @@ void connection_take_spare_place(struct connection *c);
 void connection_leave_spare_place(struct connection *c);
 /* Returns false if the connection is refused instead of running this command. */
 bool connection_admit_spare(struct connection *c, const struct bytes *args, size_t arg_count);
+/* Call it when the input ends. A client that has only come to listen still gets the refusal. */
+void connection_end_spare_input(struct connection *c);
 /* Keeps it from being counted as refused. */
 void connection_excuse_spare(struct connection *c);
 

@@ -81,6 +81,14 @@ static bool is_at_rest(const struct spare_place *p)
            !connection_has_unrun_input(p->connection);
 }
 
+void connection_end_spare_input(struct connection *c)
+{
+    struct spare_place *p = place_of(c);
+    if (!p->has_spoken && is_at_rest(p) && !promote(p)) {
+        dismiss(p);
+    }
+}
+
 static void check_due(struct env_timer *timer)
 {
     struct front *f = container_of(timer, struct front, spare_timer);
