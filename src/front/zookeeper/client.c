@@ -58,7 +58,8 @@ static void on_due(struct env_timer *timer)
                        z->id != 0 ? FAILURE_LOGIN : FAILURE_PROBE,
                        "no handshake or no login in time");
     } else {
-        zk_client_drop(z, FAILURE_EXPIRY, "its session was not renewed in time");
+        /* The session may live on at another node. If not, the next handshake is counted. */
+        zk_client_drop(z, FAILURE_ROUTINE, "its session was not renewed in time");
     }
 }
 
