@@ -73,7 +73,7 @@ typedef void check_fn(const struct exam *e, struct finding *f);
 check_fn check_awaiting_restore, check_lock_delay, check_clients_paused, check_long_script;
 /* checks_clients.c; the first looks for the cause that failures.def gives its finding. */
 check_fn check_failures, check_unexplained, check_maxclients, check_file_limit, check_buffer_memory,
-    check_output_unread, check_sentinel_port;
+    check_output_unread, check_shared_limit, check_sentinel_port;
 /* checks_ports.c */
 check_fn check_port_missing, check_address_unusable, check_port_unreachable;
 /* checks_cluster.c */

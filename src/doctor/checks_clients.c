@@ -179,16 +179,19 @@ static void advise_files(uint64_t clients, struct finding *f)
                clients + FILES_BESIDES_CLIENTS);
 }
 
-/* CONFIG SET reaches all nodes, so its figure must lower no limit, and fit all nodes' files. */
-void check_maxclients(const struct exam *e, struct finding *f)
+/*
+ * CONFIG SET reaches all nodes, so its figure must lower no limit, and fit all nodes' files. Values
+ * up to `useless` would not help. Returns false if there is no such figure.
+ */
+static bool advise_maxclients(const struct exam *e, uint64_t useless, struct finding *f)
 {
     uint64_t wanted = 0;
     uint64_t least = 0;
     uint64_t possible = LIMIT_CONNECTIONS;
-    add_full_nodes(e, f);
     exam_each(n, e) {
         struct room room = room_of(e, n);
         uint64_t now = MAX(room.used, room.limit);
+        now = MAX(now, useless);
         uint64_t more = f->has_node[n] ? MAX(now, MORE_CLIENTS_MIN) : 0;
         uint64_t files = room.limit > 0 ? exam_figure(e, n, HEALTH_FILE_CLIENTS) : possible;
         wanted = MAX(wanted, now + more);
@@ -196,7 +199,7 @@ void check_maxclients(const struct exam *e, struct finding *f)
         possible = MIN(possible, files);
     }
     if (least == 0 || least > LIMIT_CONNECTIONS) {
-        return;
+        return false;
     }
     if (possible >= least) {
         buf_printf(&f->mend,
@@ -207,10 +210,39 @@ void check_maxclients(const struct exam *e, struct finding *f)
         advise_files(wanted, f);
         buf_printf(&f->mend, ", and with `--maxclients %" PRIu64 "`", wanted);
     }
+    return true;
+}
+
+void check_maxclients(const struct exam *e, struct finding *f)
+{
+    add_full_nodes(e, f);
+    if (!advise_maxclients(e, 0, f)) {
+        return;
+    }
     buf_append_text(
         &f->mend,
         ". Or find leaked connections with `CLIENT LIST`, and end them with `CLIENT KILL`. A full "
         "node takes these commands if they are given as arguments of redis-cli.");
+}
+
+static bool names_maxclients(struct bytes reason)
+{
+    char text[FAILURE_TEXT_BYTES + 1] = "";
+    bytes_copy(text, bytes_of(reason.data, MIN(reason.size, FAILURE_TEXT_BYTES)));
+    return strstr(text, "maxclients") != NULL;
+}
+
+void check_shared_limit(const struct exam *e, struct finding *f)
+{
+    bool may_grow = false;
+    check_failures(e, f);
+    exam_each(n, e) {
+        may_grow =
+            may_grow || names_maxclients(exam_health(e, n)->failures[FAILURE_LIMIT].last.reason);
+    }
+    if (may_grow && advise_maxclients(e, LIMIT_DEFAULT_CONNECTIONS, f)) {
+        buf_append_text(&f->mend, ". Or free what is not needed, or spread it over more nodes.");
+    }
 }
 
 void check_file_limit(const struct exam *e, struct finding *f)

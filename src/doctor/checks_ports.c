@@ -25,35 +25,42 @@ static bool has_port(const struct exam *e, uint32_t node, unsigned kind)
     return (exam_figure(e, node, HEALTH_PORTS) >> kind & 1u) != 0;
 }
 
+static uint32_t count_with_port(const struct exam *e, unsigned kind)
+{
+    uint32_t count = 0;
+    exam_each(n, e) {
+        count += options[kind] != NULL && has_port(e, n, kind) ? 1 : 0;
+    }
+    return count;
+}
+
 /* A closed plain port is a precaution, so nobody is advised to open it. */
 void check_port_missing(const struct exam *e, struct finding *f)
 {
     f->severity = SEVERITY_NOTE;
-    for (unsigned kind = ENDPOINT_TLS; kind < HEALTH_PORT_END; kind++) {
-        uint32_t count = 0;
-        uint32_t model = 0;
-        exam_each(n, e) {
-            if (options[kind] != NULL && has_port(e, n, kind)) {
-                count++;
-                model = n;
-            }
+    exam_each(n, e) {
+        if (exam_figure(e, n, HEALTH_PORTS) == 0 || exam_figure(e, n, HEALTH_IS_NON_VOTING) != 0) {
+            continue;
         }
-        exam_each(n, e) {
-            if (count == 0 || has_port(e, n, kind) || exam_figure(e, n, HEALTH_PORTS) == 0 ||
-                exam_figure(e, n, HEALTH_IS_NON_VOTING) != 0) {
+        struct buf names = buf_empty(BUF_UNBOUNDED);
+        for (unsigned kind = ENDPOINT_TLS; kind < HEALTH_PORT_END; kind++) {
+            uint32_t count = has_port(e, n, kind) ? 0 : count_with_port(e, kind);
+            if (count == 0) {
                 continue;
             }
-            if (!f->has_node[n]) {
-                finding_add(f,
-                            n,
-                            "lacks the port of %s, which node %" PRIu32 " has",
-                            options[kind],
-                            model);
-            }
+            buf_printf(&names, "%s%s", names.size > 0 ? " and " : "", options[kind]);
             if (count == 1 || is_for_cluster_mode(kind)) {
                 f->severity = SEVERITY_WARNING;
             }
         }
+        if (names.size > 0) {
+            finding_add(f,
+                        n,
+                        "lacks %.*s, which another node has",
+                        (int)names.size,
+                        (const char *)names.data);
+        }
+        buf_deinit(&names);
     }
 }
 

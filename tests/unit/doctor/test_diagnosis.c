@@ -440,6 +440,19 @@ TEST(the_advice_for_maxclients_fits_the_files)
     FINDS("2 maxclients-reached", CLIENTS(1000, 1000), .failures.count = 1, .mend = "-n 4000`");
 }
 
+#define AT_LIMIT(text)                                                                             \
+    .cause = FAILURE_LIMIT, .failures = {.count = 1, .last.reason = bytes_of_text(text)}
+
+TEST(a_limit_that_grows_with_maxclients_gets_its_figure)
+{
+    FINDS("1 limit-reached",
+          CLIENTS(1, 15000),
+          AT_LIMIT("of maxclients"),
+          .mend = "clients 15000`");
+    FINDS("1 limit-reached", CLIENTS(1, 10000), AT_LIMIT("of maxclients"), .mend = "-n 22000`");
+    FINDS("1 limit-reached", CLIENTS(1, 15000), AT_LIMIT("users"), .mend = "Free what");
+}
+
 TEST(a_full_disk_names_what_the_whole_server_needs)
 {
     FINDS("2 disk-full",
@@ -464,6 +477,11 @@ TEST(ports_that_are_missing_or_lead_astray)
           FIGURES([HEALTH_PORTS] = zookeeper),
           .figure = HEALTH_PORTS,
           .value = 1);
+    FINDS("1 port-missing",
+          FIGURES([HEALTH_PORTS] = zookeeper | 1u << ENDPOINT_CLUSTER),
+          .figure = HEALTH_PORTS,
+          .value = 1,
+          .what = "--listen-cluster-clients and --listen-zookeeper");
     FINDS("1 address-unusable", .endpoint_problem = "refused");
     FINDS("0 port-unreachable", .endpoint_problem = "refused", .more_nodes = 2);
     FINDS("0", .cluster_endpoint = "gate:1");
