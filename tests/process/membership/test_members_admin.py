@@ -231,16 +231,18 @@ def test_a_node_waits_for_a_seed_that_is_dead() -> None:
 
 
 def test_a_node_that_dies_while_it_joins_harms_nobody() -> None:
-    """Its port for clients is taken while it waits, which it finds out once it is admitted."""
+    """Its port for Cluster mode is taken while it waits, which it finds out once it is admitted."""
     cluster = Members(1, more=["--request-timeout", "2000"]).start()
     first, guest = cluster.nodes[0], cluster.guest(cluster.nodes[0].peer())
     check_eq(first.stop(), 0, "exit status")
+    port = free_port()
+    guest.options += ["--listen-cluster-clients", f"127.0.0.1:{port}"]
     guest.spawn()
     guest.wait_said("no node answers")
-    with socket.create_server(("127.0.0.1", guest.port)):
+    with socket.create_server(("127.0.0.1", port)):
         first.start()
         check_eq(guest.wait(), HALTED, f"exit status ({guest.said()})")
-    check_says(guest.said().splitlines()[-1], guest.address())
+    check_says(guest.said().splitlines()[-1], f"127.0.0.1:{port}")
     check_eq((first.call("SET", "key", 1), first.call("PUBLISH", "news", 1)), ("OK", 0), "replies")
     cluster.remove(guest)
     cluster.wait_healthy()

@@ -27,7 +27,8 @@ def test_a_node_with_another_password_cannot_join():
     guest.check_refuses("its password is not the cluster's", HALTED)
     check_eq(len(say(admin, "DOUGONG NODES")), 1, "the nodes after the refusals")
     guest.options = ["--requirepass", "right"]
-    launch(guest)
+    guest.spawn()
+    guest.wait_said("ready listen=")  # Its port may be open before it has joined.
     check_password([guest, first], "right", "rihgt")
     check_password([first], "spare")
 
