@@ -7,12 +7,15 @@ import shlex
 import signal
 import socket
 import struct
+import subprocess
+import types
 from typing import Any
 
 import helpers  # noqa: F401
 import zk
-from certificates import TlsClient, TlsNode
-from lib import Client, Server, check, check_eq, free_port, run, wait_until
+from certificates import TlsClient, TlsNode, must, tool
+from lib import BINARY, Client, Server, check, check_eq, free_port, long, run, temp_dir, wait_until
+from logins import paused
 from members import Facts, Members, check_says
 from monitoring.test_doctor import OF_STARVATION, WAIT_SECONDS, await_finding, by_verb
 
@@ -192,6 +195,78 @@ def test_founders_and_guests_that_wait() -> None:
     check_says(ask(guest.port, "PING"), "CLUSTERDOWN not joined yet")
     third.spawn()
     wait_until(lambda: ask(guest.port, "SET", "k", "v") == "OK", WAIT_SECONDS, "the guest serves")
+
+
+def fill_one(node: Server) -> Client:
+    client = node.client()
+    client.call("CLIENT", "SCOPE", "NODE")
+    check_eq(client.call("CONFIG", "SET", "maxclients", 1), "OK", "CONFIG SET")
+    return client
+
+
+def test_a_client_that_only_listens_is_told_of_maxclients() -> None:
+    node = Server(node_options=["--groups", "1"]).start()
+    with fill_one(node), node.client() as client:
+        client.socket.shutdown(socket.SHUT_WR)
+        check_eq(client.read(), REFUSAL, "the reply")
+
+
+def test_verbs_pass_over_a_guest_and_a_full_node() -> None:
+    guest = Server(node_options=["--join", f"{HOST}:{free_port()}"])
+    guest.spawn()
+    full, other, _ = Members(3, groups=1).start().nodes
+    wait_until(lambda: ask(guest.port, "PING"), WAIT_SECONDS, "the guest answers")
+    nodes = ["--connect", f"{HOST}:{guest.port},{full.address()},{other.address()}"]
+    check_says(tool(BINARY, "recover", "3", *nodes).stderr, "node 3 is not lost")
+    file = f"{temp_dir()}/backup"
+    with fill_one(full) as admin:
+        must(BINARY, "backup", file, *nodes)
+        check_says(tool(BINARY, "restore", file, *nodes).stderr, "empty")
+
+        def count_refusals() -> int:
+            return int(quoted(r"rejected_connections:(\d+)", admin.call("INFO", "stats").decode()))
+
+        before, both = count_refusals(), f"{full.address()},{HOST}:{guest.port}"
+        with subprocess.Popen([BINARY, "lock", "--connect", both, "name", "--", "true"]) as lock:
+            wait_until(lambda: count_refusals() >= before + 2, WAIT_SECONDS, "a second try")
+            admin.call("CONFIG", "SET", "maxclients", 100)
+        check_eq(lock.returncode, 0, "the exit status of lock")
+
+
+@long("src/doctor/", "src/front/zookeeper/")
+def test_sessions_that_may_have_moved_on_are_not_called_expired() -> None:
+    cluster = zk.Cluster().start()
+    node = cluster.nodes[0]
+    wait_until(lambda: zk.serves(node.zk_port), WAIT_SECONDS, "ZooKeeper's port")
+    clients = [zk.Client(node.zk_port, 4000) for _ in range(10)]
+    with paused(*cluster.nodes[1:]):
+        for client in clients:
+            check_eq(client.socket.recv(1), b"", "the end of the connection")
+    check("sessions-expire" not in findings(node), "no client has found its session ended")
+
+
+@long("src/doctor/")
+def test_scripts_sessions_modes_and_idle_clients() -> None:
+    port = free_port()
+    node = Server(node_options=["--groups", "1", "--listen-zookeeper", f"{HOST}:{port}"]).start()
+    wait_until(lambda: zk.serves(port), WAIT_SECONDS, "ZooKeeper's port")
+    client = node.client()
+    client.call("CONFIG", "SET", "busy-reply-threshold", 10)
+    client.pipeline([("EVAL", "while true do end", 1, "k"), ("CLUSTER", "SLOTS")] * 3)
+    await_finding(node, "scripts-time-out", "warning", [1])
+    await_finding(node, "wrong-mode", "note", [1])
+
+    ended = zk.Client(port)
+    ended.close()
+    check_eq({zk.Client(port, resume=ended).session for _ in range(10)}, {0}, "sessions")
+    await_finding(node, "sessions-expire", "warning", [1])
+    foreign = types.SimpleNamespace(zxid=1 << 62, session=0, password=bytes(16))
+    with contextlib.suppress(OSError, EOFError):
+        zk.Client(port, resume=foreign)
+    check_says(await_finding(node, "zookeeper-refused", "note", [1])["what"], "later zxid")
+
+    client.call("CONFIG", "SET", "timeout", 1)
+    obey(node, await_finding(node, "idle-timeout", "note", [1]))
 
 
 def test_an_announced_port_that_leads_nowhere() -> None:
