@@ -142,7 +142,7 @@ static void run_init(struct run *r)
     large_init(&r->large, &r->workload, plan->has_large);
     objects_init(&r->objects, &r->workload, plan->has_objects, plan->has_sets);
     waiters_init(&r->waiters, &r->workload, &r->watch, &plan->waiters);
-    streams_init(&r->streams, &r->workload, &r->watch, plan->has_streams);
+    streams_init(&r->streams, &r->workload, &r->watch, &r->deals, plan->has_streams);
     fields_init(&r->fields, &r->workload, plan->has_streams || plan->kind == PLAN_CLOCKS);
     scanners_init(&r->scanners, &r->workload, plan->env.has_cluster_port);
     times_init(&r->times, &r->workload, plan->kind == PLAN_CLOCKS);

@@ -1,5 +1,6 @@
 #include "sim/faults/fault_free.h"
 
+#include "sim/clients/txn/transactions.h"
 #include "sim/faults/faults.h"
 
 #define SAMPLE_US (100 * MS_US)
@@ -57,8 +58,9 @@ static void fire_sample(void *owner, void *item, uint64_t tag)
     (void)item;
     (void)tag;
     uint64_t changes = faults_count(world) + w->watch->leader_changes + w->watch->slots.group_count;
-    bool is_fault_free =
-        changes == w->changes && watch_can_commit(w->watch) && fault_free_without(w, WATCH_NOBODY);
+    bool is_fault_free = changes == w->changes && watch_can_commit(w->watch) &&
+                         fault_free_without(w, WATCH_NOBODY) &&
+                         (w->deals == NULL || !deals_are_listing(w->deals));
     if (is_fault_free && w->was_fault_free) {
         ((struct span *)(void *)(w->spans.data + w->spans.size))[-1].to_us = world->now_us;
     } else if (is_fault_free) {

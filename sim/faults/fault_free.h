@@ -7,9 +7,13 @@
 
 #include "sim/checkers/replicas.h"
 
+struct deals;
+
 struct fault_free {
     const struct sim_network *network;
     const struct watch *watch;
+    /* If set, its scripts on a whole database are an excuse too: all writes wait (PIECE-4). */
+    const struct deals *deals;
     /* private */
     struct buf spans; /* struct span */
     uint64_t changes; /* faults and changes of leaders, as of the last sample */
