@@ -78,6 +78,13 @@ static void connect_all(struct follower *f)
     }
 }
 
+static void connect_if_due(struct follower *f)
+{
+    if (follow_count_at(f, FOLLOW_UNCONNECTED) > 0 && target_now_ms(f->target) >= f->retry_ms) {
+        connect_all(f);
+    }
+}
+
 /* INFO has a connection of its own, so only its id shows that it is about the same server. */
 static void identify(struct follower *f, uint32_t i, const struct import_position *start)
 {
@@ -156,31 +163,51 @@ static bool adopt_layout(struct follower *f)
     return target_commit(t);
 }
 
-/* The switch stores the libraries again. Doing it here shows early whether they load. */
-static void store_dumps(struct follower *f)
+static bool survey_dumps(struct follower *f, struct survey *survey)
 {
-    struct survey survey;
     struct bytes dump;
-    if (!follow_may_replace(f)) {
-        return;
-    }
-    survey_init(&survey, f->target);
-    rights_check_begin(&survey.rights);
-    survey.is_partial = follow_count_at(f, FOLLOW_DUMPED) < f->masters.count;
+    rights_check_begin(&survey->rights);
+    survey->is_partial = follow_count_at(f, FOLLOW_DUMPED) < f->masters.count;
     for (uint32_t i = 0; i < f->masters.count; i++) {
         if (has_dump(f, i, &dump)) {
-            f->target->checkpoint.is_receiving[i] = true;
-            dumps_survey(&survey, master_of(f, i), dump);
+            dumps_survey(survey, master_of(f, i), dump);
         }
     }
-    bool is_good = survey_conclude(&survey) && survey_store_libraries(&survey) &&
-                   (!follow_have_slots_moved(f) || adopt_layout(f));
-    survey_deinit(&survey);
+    return survey_conclude(survey);
+}
+
+static void note_receiving(struct follower *f)
+{
+    for (uint32_t i = 0; i < f->masters.count; i++) {
+        f->target->checkpoint.is_receiving[i] |= f->stages[i] == FOLLOW_DUMPED;
+    }
+}
+
+/* The switch stores the libraries again. Doing it here shows early whether they load. */
+static void store_surveyed(struct follower *f, struct survey *survey)
+{
+    struct bytes dump;
+    bool is_good =
+        survey_store_libraries(survey) && (!follow_have_slots_moved(f) || adopt_layout(f));
     for (uint32_t i = 0; i < f->masters.count && is_good; i++) {
         if (has_dump(f, i, &dump)) {
             store_dump(f, i, dump);
         }
     }
+}
+
+static void store_dumps(struct follower *f)
+{
+    struct survey survey;
+    if (!follow_may_replace(f)) {
+        return;
+    }
+    survey_init(&survey, f->target);
+    note_receiving(f);
+    if (survey_dumps(f, &survey)) {
+        store_surveyed(f, &survey);
+    }
+    survey_deinit(&survey);
 }
 
 /* Returns how many bytes were waiting, or 0 if there was nothing to do. */
@@ -258,9 +285,7 @@ bool follow_step(struct follower *f)
     if (!t->is_owner) {
         return watch_other_run(f);
     }
-    if (follow_count_at(f, FOLLOW_UNCONNECTED) > 0 && target_now_ms(t) >= f->retry_ms) {
-        connect_all(f);
-    }
+    connect_if_due(f);
     for (uint32_t i = 0; i < f->masters.count && target_is_good(t); i++) {
         if (f->stages[i] == FOLLOW_SYNCING) {
             await_sync(f, i);
@@ -317,11 +342,10 @@ static bool has_rights(struct target *t)
     return has_all;
 }
 
-static bool begin(struct follower *f, bool switches)
+static bool join_load(struct follower *f, bool switches)
 {
     struct target *t = f->target;
-    if (!find_source(f, switches) || !has_rights(t) || !target_begin(t, LOAD_ID) ||
-        !target_look(t)) {
+    if (!target_begin(t, LOAD_ID) || !target_look(t)) {
         return false;
     }
     f->alive_ms = target_now_ms(t);
@@ -333,6 +357,59 @@ static bool begin(struct follower *f, bool switches)
     }
     return t->checkpoint.is_final || (switches && t->checkpoint.layout == f->layout) ||
            follow_take_over(f);
+}
+
+static bool await_dumps(struct follower *f)
+{
+    struct target *t = f->target;
+    while (target_is_good(t) && follow_count_at(f, FOLLOW_DUMPED) < f->masters.count) {
+        connect_if_due(f);
+        for (uint32_t i = 0; i < f->masters.count; i++) {
+            if (f->stages[i] == FOLLOW_SYNCING) {
+                await_sync(f, i);
+            }
+        }
+        t->link->sleep(t->link, IDLE_MS);
+    }
+    return target_is_good(t);
+}
+
+/* While the dumps were on their way, another run may have made the switch. */
+static bool is_latest(struct target *t, const struct loading_state *seen)
+{
+    struct loading_state now;
+    return target_read_load(t, &now) &&
+           ((now.order.number == seen->order.number &&
+             (now.order.phase != LOAD_ENDED || seen->order.phase == LOAD_ENDED)) ||
+            target_fail(t, "another restore or import has run meanwhile, so nothing was deleted"));
+}
+
+/* Nothing is deleted for dumps that would be refused afterwards (IMPORT-10). */
+static bool begin_with_flush(struct follower *f)
+{
+    struct target *t = f->target;
+    struct loading_state seen;
+    struct survey survey;
+    if (!target_read_load(t, &seen)) {
+        return false;
+    }
+    if (loading_is_closed(&seen) && bytes_equal_text(loading_id(&seen.order), LOAD_ID)) {
+        return join_load(f, false);
+    }
+    survey_init(&survey, t);
+    if (await_dumps(f) && survey_dumps(f, &survey) && is_latest(t, &seen) && join_load(f, false) &&
+        t->is_owner && follow_may_replace(f)) {
+        note_receiving(f);
+        store_surveyed(f, &survey);
+    }
+    survey_deinit(&survey);
+    return target_is_good(t);
+}
+
+static bool begin(struct follower *f, bool switches)
+{
+    return find_source(f, switches) && has_rights(f->target) &&
+           (f->target->options->flushes ? begin_with_flush(f) : join_load(f, switches));
 }
 
 enum status import_follow(const struct import_options *options,

@@ -26,7 +26,6 @@
 #include "base/level.h"
 #include "base/mem.h"
 #include "command/keys/scan.h"
-#include "format/loading.h"
 #include "protocol/resp_reply.h"
 
 /* An import ends if one step keeps failing for this long. */
@@ -410,6 +409,15 @@ bool target_is_closed(struct target *t)
     bool is_closed = false;
     ensure(!t->is_loading);
     return settle(t, persist(t, attempt_probe, &is_closed)) && is_closed;
+}
+
+bool target_read_load(struct target *t, struct loading_state *out_state)
+{
+    struct bytes reply;
+    bool is_read = target_ask(t, 0, WORDS("DOUGONG", "LOAD", "STATE"), &reply);
+    struct decoder d = decoder_of(is_read ? value_of(reply).text : (struct bytes){0});
+    loading_state_decode(&d, out_state);
+    return !d.has_failed || target_fail(t, "the cluster gives a strange reply about its load");
 }
 
 static enum status attempt_room(struct target *t, void *bytes)

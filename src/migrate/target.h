@@ -7,6 +7,7 @@
 
 #include "base/omap.h"
 #include "client/retry.h"
+#include "format/loading.h"
 #include "migrate/batch.h"
 #include "migrate/import.h"
 
@@ -90,6 +91,8 @@ struct quoted target_quote(struct bytes bytes);
 bool target_connect(struct target *t);
 /* Returns true if the cluster is closed for some load, which this run has not joined yet. */
 bool target_is_closed(struct target *t);
+/* Reads the state of the cluster's latest load. */
+bool target_read_load(struct target *t, struct loading_state *out_state);
 /* Fails unless maxmemory allows so many bytes, beside the checkpoint (LOAD-11). */
 bool target_has_room(struct target *t, uint64_t bytes);
 /* Begins or joins the load of this id, which is borrowed. */

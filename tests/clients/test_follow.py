@@ -140,6 +140,36 @@ def test_killed_twice_with_16_groups_and_a_lost_node() -> None:
     check_killed_twice(empty_cluster(3, 16))
 
 
+def test_a_flush_waits_for_the_check_of_the_dump() -> None:
+    source, cluster = redis("--databases", 17).start(), empty_cluster()
+    node = cluster.living()[0]
+    call(node, "SET", "rehearsed", 1)
+    call(source, "MSET", "k", 1, "far", 1)
+    call(source, "MOVE", "far", 16)
+    follow(cluster, source, "--flush").ends('"far"', status=1)
+    check_eq(call(node, "KEYS", "*"), [b"rehearsed"], "an untouched cluster")
+    follower = follow(cluster, source, "--flush", "--skip").says(CURRENT)
+    check_eq(follower.text().count('"far"'), 1, "listings")
+    await_stored(source)
+    follower.kill()
+    follow(cluster, source, "--flush", "--skip").says("going on at offset")
+    follow(cluster, source, "--switch", "--skip").ends("switched")
+    check_eq(sorted(call(node, "KEYS", "*")), [b"k", b"waited"], "keys")
+
+
+def test_a_flush_spares_a_load_that_has_overtaken_it() -> None:
+    source, cluster = redis().start(), empty_cluster()
+    call(source, "CONFIG", "SET", "repl-diskless-sync", "yes", "repl-diskless-sync-delay", 9999)
+    follower = follow(cluster, source, "--flush")
+    wait_until(lambda: b"connected_slaves:1" in call(source, "INFO"), SECONDS, "a replica")
+    with cluster.living()[0].client() as client:
+        for command in "DOUGONG LOAD BEGIN other", "SET k 1", "DOUGONG LOAD END other":
+            done(client, command.split())
+    call(source, "CONFIG", "SET", "repl-diskless-sync-delay", 0)
+    follower.ends("nothing was deleted", status=1)
+    check_eq(call(cluster.living()[0], "GET", "k"), b"1", "the other load's key")
+
+
 def test_sentinels_must_stop_first() -> None:
     source, cluster = redis().start(), empty_cluster()
     follow(cluster, source).says(CURRENT)
