@@ -9,12 +9,15 @@
 
 /*
  * A later run makes the same batches of the same files, and passes over those that are stored.
- * Raise this number with any change of what goes into a batch (IMPORT-2).
+ * Any change of what goes into a batch takes a new number (IMPORT-2). Only the files that it
+ * concerns get that, so that the import of others can go on where an older tool has stopped.
  */
-#define BATCHES_FORMAT 2u
+#define BATCHES_FORMAT 1u
+/* This is for files with an odd item, or with a key twice in one of them. */
+#define BATCHES_FORMAT_ODD 2u
 /* One round of the search for duplicates keeps about so much in memory. */
 #define ROUND_BYTES ((uint64_t)256 * MIB)
-#define KEPT_KEY_BYTES 96u
+#define KEPT_KEY_BYTES 128u
 /* The filter of all keys has a word for so many bytes of the files, within these bounds. */
 #define FILTER_WORD_BYTES 128u
 #define FILTER_WORDS_MIN ((uint64_t)8 * KIB)
@@ -36,12 +39,14 @@ struct traversal {
     uint64_t batches;
     uint64_t crc;
     bool is_at_end;
+    bool is_odd;
     /* The rest is only for files. A Bloom filter leaves few keys that have to be compared. */
     uint64_t *filter;
     uint64_t filter_words;
     uint64_t suspect_bytes;
-    struct buf duplicates; /* a bit for each item */
-    struct omap seen[LIMIT_DATABASES];
+    struct buf duplicates;             /* a bit for each item */
+    struct omap seen[LIMIT_DATABASES]; /* key → the number of its first item */
+    uint64_t first_item;               /* of the current file */
     uint64_t round;
     uint64_t rounds;
 };
@@ -85,6 +90,7 @@ static bool walk(struct traversal *p, const struct import_dump *dumps, size_t co
     p->items = 0;
     for (p->dump = dumps; p->dump < dumps + count && target_is_good(p->target); p->dump++) {
         rdb_file_open(&p->file, p->dump->bytes);
+        p->first_item = p->items;
         p->file.on_progress = on_progress;
         p->file.owner = p;
         for (; target_is_good(p->target) && rdb_file_next(&p->file, &item); p->items++) {
@@ -160,6 +166,7 @@ static uint64_t counted_bytes(const struct rdb_item *item)
 static void survey_item(struct traversal *p, const struct rdb_item *item)
 {
     p->survey->bytes += counted_bytes(item);
+    p->is_odd |= item->is_odd;
     if (item->kind == RDB_ITEM_LIBRARY) {
         survey_add_library(p->survey, p->dump->name, item->text);
     } else if (item->kind == RDB_ITEM_OTHER) {
@@ -179,10 +186,14 @@ static void compare_item(struct traversal *p, const struct rdb_item *item)
         omap_hash(item->key, 1) % p->rounds != p->round) {
         return;
     }
-    if (!omap_has(&p->seen[item->database], item->key)) {
-        omap_put_later(&p->seen[item->database], item->key, NULL);
+    struct omap_item first;
+    if (!omap_get(&p->seen[item->database], item->key, &first)) {
+        struct blob *number = blob_create(sizeof p->items);
+        put_u64_le(number->data, p->items);
+        omap_put_later(&p->seen[item->database], item->key, number);
         return;
     }
+    p->is_odd |= get_u64_le(first.value->data) >= p->first_item;
     p->survey->bytes -= counted_bytes(item);
     while (p->duplicates.size <= p->items / 8) {
         buf_append_u64(&p->duplicates, 0);
@@ -338,7 +349,8 @@ enum status import_dumps(const struct import_options *options,
     survey_init(&survey, t);
     buf_init(&p.duplicates, SIZE_MAX);
     bool is_good = survey_files(&p, dumps, count);
-    (void)snprintf(id, sizeof id, "import-%u-%016" PRIx64, BATCHES_FORMAT, p.crc);
+    unsigned format = p.is_odd ? BATCHES_FORMAT_ODD : BATCHES_FORMAT;
+    (void)snprintf(id, sizeof id, "import-%u-%016" PRIx64, format, p.crc);
     is_good = is_good && target_begin(t, id) && target_take_over(t);
     if (is_good && t->checkpoint.batches > 0) {
         target_note(t, "going on where an earlier run has stopped");

@@ -43,6 +43,7 @@ struct rdb_input inspect_collection(struct rdb_file *f, struct rdb_item *item)
             item->obstacle = "a member has more than 63 MiB";
         } else if (compares && !r.in.is_too_large && !add_name(names, places, e.name)) {
             item->obstacle = "it has a member or a field twice";
+            item->is_odd = true;
         }
     }
     mem_free(names);
@@ -56,6 +57,7 @@ static void require(struct rdb_item *item, bool condition, const char *obstacle)
 {
     if (!condition) {
         item->obstacle = obstacle;
+        item->is_odd = true;
     }
 }
 
@@ -86,6 +88,8 @@ static void walk_entries(struct rdb_file *f, struct rdb_stream_reader *r, struct
     struct stream_summary m = rdb_stream_summary(r);
     item->is_miscounted =
         r->in.is_miscounted || m.length != length || stream_id_is_before(m.last, top);
+    item->is_odd |= !r->in.is_too_large && (m.added < length || m.added > INT64_MAX ||
+                                            stream_id_is_before(m.last, m.max_deleted));
 }
 
 static uint64_t hash_of(struct stream_id id)
@@ -130,12 +134,15 @@ struct rdb_input inspect_stream(struct rdb_file *f, struct rdb_item *item)
     walk_entries(f, &r, item);
     for (struct stream_group group; rdb_stream_next_group(&r, &group);) {
         require_new(item, &groups, group.name);
+        item->is_odd |= group.read < STREAM_UNKNOWN;
         estimate_add_part(&item->estimate, ESTIMATE_GROUP, group.name.size);
         walk_group(f, &r, item);
     }
-    require(item,
-            !r.in.is_too_large,
-            "an entry is larger than 64 MiB, or the name of a group or consumer than 4 KiB");
+    if (r.in.is_too_large) {
+        item->obstacle =
+            "an entry is larger than 64 MiB, or the name of a group or consumer than 4 KiB";
+        item->is_odd = false; /* Every format leaves it out. */
+    }
     omap_deinit(&groups);
     rdb_stream_close(&r);
     return r.in;

@@ -434,6 +434,7 @@ static bool take_end(struct rdb_file *f, struct rdb_item *item)
 /* Redis takes -1 for no expiry. */
 static bool note_expiry(struct rdb_item *item, int64_t ms)
 {
+    item->is_odd = ms == -1;
     item->expires_ms = ms == -1 ? 0 : (uint64_t)MAX(ms, 1);
     return false;
 }

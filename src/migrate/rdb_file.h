@@ -28,6 +28,7 @@ struct rdb_item {
     uint64_t weight;          /* about the size of the value once it is stored */
     struct estimate estimate; /* of what maxmemory will count */
     bool is_miscounted;       /* The counters of this stream do not fit its entries. */
+    bool is_odd; /* Tools of the first format of batches send it otherwise (IMPORT-2). */
 };
 
 struct rdb_file {

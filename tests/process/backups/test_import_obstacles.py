@@ -83,5 +83,33 @@ def test_missing_rights_are_named() -> None:
     check_says(node.verb(*words), "imported keys: 2")
 
 
+def released_id(dump: Path) -> str:
+    """Returns the id that released tools give to the load of this file."""
+    data, crc = dump.read_bytes()[:-8], 0
+    for _ in range(2):
+        crc = 0
+        for byte in data:
+            crc ^= byte
+            for _ in range(8):
+                crc = crc >> 1 ^ (0x95AC9329AC4BC9B5 if crc & 1 else 0)
+        data = struct.pack("<Q", crc)
+    return f"import-1-{crc:016x}"
+
+
+def test_the_load_of_an_older_tool_goes_on_if_its_batches_are_the_same() -> None:
+    node = Members(1, 1).start().nodes[0]
+    done(node, "FLUSHALL")
+    key = b"\0" + strings(b"k", b"v")
+    twice = b"\2\3set\2" + strings(b"m", b"m")
+    for odd in key + key, twice, stream(b"s", owned=2), b"\xfc" + b"\xff" * 8 + key:
+        dump = dump_of(odd)
+        done(node, "DOUGONG", "LOAD", "BEGIN", released_id(dump))
+        check_says(node.verb("import", dump, "--skip", status=1), released_id(dump), "--flush")
+        done(node, "DOUGONG", "LOAD", "ABORT")
+    dump = dump_of(key, stream(b"s"), b"\xfe\x10" + key)
+    done(node, "DOUGONG", "LOAD", "BEGIN", released_id(dump))
+    check_says(node.verb("import", dump, "--skip"), "imported keys: 2")
+
+
 if __name__ == "__main__":
     run([test for name, test in globals().items() if name.startswith("test_")], WATCHDOG_SECONDS)
