@@ -11,6 +11,7 @@
 /* The pause after each round of breaking locks is twice the one before. */
 #define LEASE_ROUNDS 7u
 #define FIRST_PAUSE_MS 70u
+#define RIGHTS "--flush needs the rights ~* +flushall +function|flush +fencemin"
 
 _Static_assert(FIRST_PAUSE_MS << (LEASE_ROUNDS - 1) > LOCK_PLACE_MS,
                "the places of dead waiters end");
@@ -124,6 +125,26 @@ static void announce(const struct flush *f)
     f->options->note(line);
 }
 
+static enum status send_flush(struct flush *f, uint32_t latest)
+{
+    struct client_reply reply;
+    const char *tree = f->options->takes_tree ? " ZNODES" : "";
+    return client_call(f->link, &reply, NULL, "LOAD FLUSH %" PRIu32 "%s", latest, tree);
+}
+
+/* No lock is broken for a flush that is forbidden. One that names no load is judged, but fails. */
+static enum status check_rights(struct flush *f)
+{
+    enum status s = send_flush(f, UINT32_MAX);
+    enum client_error kind = client_last_error(f->link, s);
+    if (kind == CLIENT_NO_PERMISSION) {
+        return error_advise(&f->link->error,
+                            s,
+                            f->options->takes_tree ? RIGHTS " +zk|write +zk|super" : RIGHTS);
+    }
+    return kind == CLIENT_NOT_EMPTY ? STATUS_OK : s;
+}
+
 /* Returns NOT_FOUND if the caller's own load is under way. */
 static enum status prepare(struct flush *f)
 {
@@ -145,6 +166,10 @@ static enum status prepare(struct flush *f)
     if (loading_is_unsettled(&state)) {
         return error_set(&f->link->error, STATUS_BUSY, "another load is beginning or ending");
     }
+    s = check_rights(f);
+    if (s != STATUS_OK) {
+        return s;
+    }
     announce(f);
     if (loading_is_closed(&state)) {
         f->options->note("--flush gives up an unfinished restore or import");
@@ -158,18 +183,12 @@ static enum status prepare(struct flush *f)
 static enum status attempt(void *context)
 {
     struct flush *f = context;
-    struct client_reply reply;
     enum status s = f->is_sent ? STATUS_OK : prepare(f);
     if (s != STATUS_OK) {
         return s == STATUS_NOT_FOUND ? STATUS_OK : s;
     }
     f->is_sent = true;
-    return client_call(f->link,
-                       &reply,
-                       NULL,
-                       "LOAD FLUSH %" PRIu32 "%s",
-                       f->sum.state.order.number,
-                       f->options->takes_tree ? " ZNODES" : "");
+    return send_flush(f, f->sum.state.order.number);
 }
 
 enum status backup_flush(struct client_link *link, const struct flush_options *options)

@@ -44,6 +44,7 @@ command_lib = static_library(
         'admin/config.c',
         'admin/connection.c',
         'admin/debug.c',
+        'admin/flush_rights.c',
         'admin/hot_keys.c',
         'admin/introspect.c',
         'admin/latency_commands.c',

@@ -3,6 +3,7 @@
 #include "acl/rights.h"
 #include "base/codec.h"
 #include "command/admin/admin.h"
+#include "command/admin/flush_rights.h"
 #include "command/getkeys.h"
 #include "command/pubsub.h"
 #include "command/types/sort_pattern.h"
@@ -110,7 +111,7 @@ struct verdict command_may(struct bytes rights,
     if (bytes_equal_text(rights, RIGHTS_ALL) || (command->flags & COMMAND_NO_AUTH) != 0) {
         return (struct verdict){.command = command};
     }
-    while (v.reason != DENIAL_NONE && rights_next_selector(&rights, &s)) {
+    for (struct bytes rest = rights; v.reason != DENIAL_NONE && rights_next_selector(&rest, &s);) {
         enum denial_reason reason = judge(&s, &q);
         if (reason == DENIAL_NONE || reason > v.reason || (reason == v.reason && q.at > at)) {
             v.reason = reason;
@@ -120,6 +121,9 @@ struct verdict command_may(struct bytes rights,
     v.reason = v.reason != DENIAL_NONE && q.steps > LIMIT_RIGHTS_STEPS ? DENIAL_COST : v.reason;
     v.object = v.reason != DENIAL_NONE ? args[at] : v.object;
     v.steps = q.steps;
+    if (command->container != NULL && v.reason == DENIAL_NONE) {
+        flush_rights_judge(rights, args, arg_count, &v);
+    }
     return v;
 }
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """After a rehearsal, the tools name all that is left of it, and delete that only with --flush."""
 
+import struct
 from pathlib import Path
 
 import helpers  # noqa: F401
@@ -66,6 +67,32 @@ def test_an_unfinished_load_is_given_up() -> None:
     check_eq(done(node, "KEYS", "*"), [b"k"], "keys")
     switch = "--follow", node.address(), "--switch", "--flush"
     check_says(node.verb("import", *switch, status=2), "without --switch")
+
+
+def test_a_flush_takes_the_rights_to_delete() -> None:
+    node = Members(1, 1).start().nodes[0]
+    done(node, "FLUSHALL")
+    dump = Path(temp_dir(), "dump")
+    dump.write_bytes(b"REDIS0004\0\1k\1v\xff")
+    rehearse(node, 9)
+    flush = "DOUGONG", "LOAD", "FLUSH", 0
+    step = "DOUGONG", "ZNODES", "{06S}z", struct.pack(">iqqq", 6, 1, 0, 0)
+    done(node, "ACL", "SETUSER", "mover", "on", "nopass")
+    with node.client() as client:
+        done(client, "AUTH", "mover", "any")
+        for lack in "-flushall", "-function|flush", "-fencemin", "resetkeys ~?":
+            done(node, "ACL", "SETUSER", "mover", "~*", "+@all", *lack.split())
+            check_says(client.call(*flush), "NOPERM")
+        for lack in "zk|write", "zk|super":
+            done(node, "ACL", "SETUSER", "mover", "~*", "+@all", f"-{lack}")
+            check_says(client.call(*flush, "ZNODES"), "NOPERM", lack)
+            check_says(client.call(*step), "NOPERM", lack)
+    words = "import", dump, "--flush", "--user", "mover", "--pass", "any"
+    done(node, "ACL", "SETUSER", "mover", "-flushall")
+    check_says(node.verb(*words, status=1), "+flushall")
+    check_eq((done(node, "DBSIZE"), len(done(node, "LOCK.LIST")[1])), (5, 2), "keys and locks")
+    done(node, "ACL", "SETUSER", "mover", "+flushall")
+    check_says(node.verb(*words), "imported keys: 1")
 
 
 if __name__ == "__main__":
