@@ -159,7 +159,7 @@ static inline void world_init(struct world *w, enum tls_port port)
 
 static inline void machine_start(struct machine *m, const char *address)
 {
-    struct tls_options options = {&m->settings, {read_file, m}, true, address, NULL};
+    struct tls_options options = {&m->settings, {read_file, m}, true, .peer_address = address};
     struct error error = {0};
     m->tls = tls_create(&m->env.base, &options);
     CHECK_TEXT(tls_start(m->tls, &error) == STATUS_OK ? NULL : error.text, NULL);
