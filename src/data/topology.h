@@ -65,7 +65,7 @@ struct topology {
     uint32_t self;
     uint32_t start_number;
     bool has_restarted;
-    bool has_joined;                    /* It is no founder. */
+    uint32_t founder_count;             /* 0 if this node has joined */
     void (*update)(struct topology *t); /* Brings it up to date at once. */
     void *owner;
     /* An update sets these, calls topology_place for each group in order, and topology_finish. */

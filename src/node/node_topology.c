@@ -139,7 +139,7 @@ static struct front_cluster_ports create_port(struct node *node, bool is_tls)
     t->self = node->cluster.identity.number;
     t->start_number = node->cluster.identity.start_number;
     t->has_restarted = t->start_number % MAP_TENANCY_STARTS > 1;
-    t->has_joined = node->cluster.identity.has_joined;
+    t->founder_count = identity_initial_member_count(&node->cluster.identity);
     t->update = update;
     t->owner = node;
     node->topologies[is_tls] = t;

@@ -12,6 +12,18 @@
 #define COMPANY_MS 50u
 /* A pipeline may have only one command for this node, but hardly so many times in a row. */
 #define LONE_COMMANDS 16u
+/* This outlasts the usual timeouts of phpredis, after which it tries a failed master again. */
+#define LOOP_US ((uint64_t)10 * SECOND_US)
+
+/* This is what a connection's redirections have told it. */
+struct session_told {
+    struct slot_set slots;
+    uint64_t added_us; /* the topology's time when the last slot was added */
+    /* The latest redirections were all for lone commands on this slot, without a pause. */
+    uint16_t loop_slot;
+    uint64_t loop_began_us;
+    uint64_t loop_last_us;
+};
 
 void session_set_topology(struct session *session, struct topology *topology)
 {
@@ -93,23 +105,25 @@ static bool was_told(const struct session *session, uint32_t slot)
 {
     const struct session_redirect *r = &session->redirect;
     const struct topology *t = session->client.topology;
-    return r->told != NULL && slot_set_has(r->told, slot) &&
-           topology_part_of(t, slot)->since_us < r->told_us;
+    return r->told != NULL && slot_set_has(&r->told->slots, slot) &&
+           topology_part_of(t, slot)->since_us < r->told->added_us;
 }
 
 static void note_told(struct session *session, uint16_t slot)
 {
     struct session_redirect *r = &session->redirect;
-    struct slot_set *told = mem_alloc_zero(sizeof *told);
-    for (uint32_t s = 0; r->told != NULL && (s = slot_set_next(r->told, s)) < SLOT_COUNT; s++) {
+    if (r->told == NULL) {
+        r->told = mem_alloc_zero(sizeof *r->told);
+    }
+    struct slot_set kept = {{0}};
+    for (uint32_t s = 0; (s = slot_set_next(&r->told->slots, s)) < SLOT_COUNT; s++) {
         if (was_told(session, s)) {
-            slot_set_add_one(told, s);
+            slot_set_add_one(&kept, s);
         }
     }
-    slot_set_add_one(told, slot);
-    mem_free(r->told);
-    r->told = told;
-    r->told_us = session->client.topology->now_us;
+    slot_set_add_one(&kept, slot);
+    r->told->slots = kept;
+    r->told->added_us = session->client.topology->now_us;
 }
 
 static void note_arrival(struct session *session)
@@ -123,22 +137,56 @@ static void note_arrival(struct session *session)
     }
 }
 
+/* A client that keeps coming back cannot use the master, and may never give up (SLOTS-12). */
+static bool cannot_follow(const struct session_told *told)
+{
+    return told != NULL && told->loop_last_us - told->loop_began_us >= LOOP_US;
+}
+
+static void note_loop(struct session *session, uint16_t slot)
+{
+    const struct topology *t = session->client.topology;
+    struct session_told *told = session->redirect.told;
+    if (slot != told->loop_slot || session->redirect.is_pipelined ||
+        t->now_us >= told->loop_last_us + REDIRECT_US) {
+        told->loop_slot = slot;
+        told->loop_began_us = t->now_us;
+    }
+    told->loop_last_us = t->now_us;
+}
+
 /*
  * A master that a client has learnt of from MOVED has no replica in its map (SLOTS-11). So a node
  * that has joined leads the client on through the oldest one, which it is most likely to know.
+ * Returns that node, or 0 if there is no such detour.
  */
-static uint32_t next_hop(const struct client *client, uint16_t slot, uint32_t master)
+static uint32_t next_hop(const struct client *client, uint16_t slot)
 {
     const struct topology *t = client->topology;
-    if (!t->has_joined || t->by_slot[slot].lost_us < client->created_us ||
+    if (t->founder_count > 0 || t->by_slot[slot].lost_us < client->created_us ||
         !cluster_mode_has_habit(client, HABIT_NEEDS_REPLICAS)) {
-        return master;
+        return 0;
     }
     uint32_t oldest = 1;
     while (!t->nodes[oldest].is_listed) {
         oldest++;
     }
-    return oldest != t->self ? oldest : master;
+    return oldest != t->self ? oldest : 0;
+}
+
+/*
+ * A client that connected soon after this node came, or came back, may have learnt of it from
+ * MOVED. It may not know a master that has joined either (SLOTS-11).
+ */
+static bool may_crash_client(const struct session *session, uint32_t master)
+{
+    const struct topology *t = session->client.topology;
+    bool came_late = t->has_restarted || t->founder_count == 0;
+    uint64_t came_us = MAX(t->woke_us, came_late ? t->settled_us : 0);
+    return master > t->founder_count && came_us != 0 &&
+           session->client.created_us < came_us + TOPOLOGY_FORMER_US &&
+           !session->redirect.has_pipelined && !session->redirect.has_asked &&
+           cluster_mode_has_habit(&session->client, HABIT_NEEDS_REPLICAS);
 }
 
 /* Decides about a slot for which the connection has had no MOVED. */
@@ -148,7 +196,7 @@ static enum admission judge_first(struct session *session,
                                   bool has_waited)
 {
     struct session_redirect *r = &session->redirect;
-    if (session->client.topology->now_us < r->told_us + REDIRECT_US ||
+    if ((r->told != NULL && session->client.topology->now_us < r->told->added_us + REDIRECT_US) ||
         !stands_alone(session, c, slot) || session_staleness_ms(session, c->command) != 0) {
         return ADMISSION_GRANTED;
     }
@@ -180,19 +228,25 @@ enum admission session_redirect(struct session *session,
         return redirect_subscriber(client, c, reply);
     }
     if (!is_movable(client, c) || is_bound_here(&session->multi)) {
+        session->redirect.has_asked |= c->command->section == SECTION_CLUSTER;
         return ADMISSION_GRANTED;
     }
     note_arrival(session);
     uint16_t slot = slot_at(c, 0);
     uint32_t node = topology_redirect(client->topology, slot);
-    if (node == 0) {
+    if (node == 0 || cannot_follow(session->redirect.told)) {
+        return ADMISSION_GRANTED;
+    }
+    uint32_t hop = next_hop(client, slot);
+    if (hop == 0 && !was_told(session, slot) && may_crash_client(session, node)) {
         return ADMISSION_GRANTED;
     }
     /* However late the client reads MOVED, what it has sent since must not overtake the retry. */
     enum admission admission =
         was_told(session, slot) ? ADMISSION_REFUSED : judge_first(session, c, slot, has_waited);
     if (admission == ADMISSION_REFUSED) {
-        cluster_mode_write_moved(client, slot, next_hop(client, slot, node), reply);
+        note_loop(session, slot);
+        cluster_mode_write_moved(client, slot, hop != 0 ? hop : node, reply);
     }
     return admission;
 }

@@ -62,10 +62,10 @@ struct session_pubsub {
 
 /* This decides whether a client in Cluster mode gets MOVED (cluster_mode.c). */
 struct session_redirect {
-    struct slot_set *told; /* the slots for which it has had that; NULL before the first */
-    uint64_t told_us;      /* the topology's time when the last one was added */
-    bool is_pipelined;     /* The front says that the offered command has arrived with others. */
+    struct session_told *told; /* NULL before the first redirection */
+    bool is_pipelined; /* The front says that the offered command has arrived with others. */
     bool has_pipelined;
+    bool has_asked;      /* It has sent a command of Redis Cluster, such as CLUSTER SLOTS. */
     bool has_waited;     /* The offered command has been in AWAIT_COMPANY. */
     uint8_t lone_needed; /* So many commands must still come alone after the last pipeline. */
 };

@@ -203,6 +203,32 @@ def check_no_error(replies: list[Any]) -> None:
     check_eq([reply for reply in replies if isinstance(reply, ReplyError)], [], "errors")
 
 
+def test_a_restarted_founder_sends_phpredis_to_no_newcomer() -> None:
+    cluster = Masters(1, 1).start()
+    founder = cluster.nodes[0]
+    founder.stop()
+    founder.start()
+    cluster.join()
+    cluster.join()
+    cluster.wait_voters(cluster.nodes)
+    cluster.wait_agreed()
+    key = next(key for key in "abc" if cluster.master_of(slot_of(key)) is not founder)
+    for line in ("CLIENT SETINFO LIB-NAME other", "CLUSTER SLOTS"):
+        with cluster.client(founder) as client:
+            client.call(*line.split())
+            wait_until(lambda: "MOVED" in str(client.call("GET", key)), SETTLE_SECONDS, line)
+    check_eq(cluster.call(founder, "GET", key), None, "the reply to what may be phpredis")
+
+
+@long("src/gateway/session/cluster_mode.c")
+def test_a_client_that_cannot_follow_is_served_in_the_end() -> None:
+    cluster = shared()
+    other = next(node for node in cluster.nodes if node is not cluster.master_of(slot_of("a")))
+    with cluster.client(other) as client:
+        wait_until(lambda: client.call("GET", "a"), SETTLE_SECONDS, "MOVED")
+        wait_until(lambda: client.call("GET", "a") is None, 2 * SETTLE_SECONDS, "an answer")
+
+
 def test_moved_is_sent_only_where_it_is_safe() -> None:
     cluster = shared()
     master = cluster.master_of(slot_of("a"))
