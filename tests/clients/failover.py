@@ -12,7 +12,7 @@ import shutil
 import subprocess
 import threading
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
 import harness  # noqa: F401 (It finds the modules below.)
@@ -29,22 +29,31 @@ ELECTION_SECONDS = 1.0  # of those. The simulator holds the cluster to it.
 class Site(Members):
     """Three nodes with all their ports, and an HAProxy before them."""
 
-    def __init__(self, groups: int, password: str | None = None, has_tls: bool = False) -> None:
-        super().__init__(3, groups, ["--requirepass", password] if password else [])
+    def __init__(
+        self,
+        groups: int,
+        password: str | None = None,
+        has_tls: bool = False,
+        options: Sequence[str] = (),
+    ) -> None:
         self.password = password
         self.has_tls = has_tls
-        for node in self.nodes:
-            node.http_port, node.cluster_port = free_port(), free_port()
-            node.client_port = free_port() if has_tls else node.port
-            option = "--listen-cluster-clients" + ("-tls" if has_tls else "")
-            node.options += [option, f"{HOST}:{node.cluster_port}"]
-            node.sentinel_port = free_port()
-            option = "--listen-sentinel" + ("-tls" if has_tls else "")
-            node.options += [option, f"{HOST}:{node.sentinel_port}"]
-            node.options += ["--http", f"{HOST}:{node.http_port}"]
-            if has_tls:
-                node.options += ["--tls-port", str(node.client_port), *node_files()]
+        super().__init__(3, groups, [*options, *(["--requirepass", password] if password else [])])
         self.balancer = Balancer(self)
+
+    def member(self, number: int) -> Member:
+        node = super().member(number)
+        node.http_port, node.cluster_port = free_port(), free_port()
+        node.client_port = free_port() if self.has_tls else node.port
+        option = "--listen-cluster-clients" + ("-tls" if self.has_tls else "")
+        node.options += [option, f"{HOST}:{node.cluster_port}"]
+        node.sentinel_port = free_port()
+        option = "--listen-sentinel" + ("-tls" if self.has_tls else "")
+        node.options += [option, f"{HOST}:{node.sentinel_port}"]
+        node.options += ["--http", f"{HOST}:{node.http_port}"]
+        if self.has_tls:
+            node.options += ["--tls-port", str(node.client_port), *node_files()]
+        return node
 
     def start(self) -> "Site":
         super().start()
@@ -104,6 +113,7 @@ class Writer:
     def __init__(self, site: Site, program: Sequence[str], names: Sequence[str]) -> None:
         self.output = Path(temp_dir(), "output")
         self.times: dict[str, list[float]] = {name: [] for name in names}  # of acknowledgements
+        self.reports: dict[str, list[str]] = {name: [] for name in names}
         with open(self.output, "wb") as errors:
             self.process = subprocess.Popen(
                 [*program, *names],
@@ -119,18 +129,31 @@ class Writer:
 
     def listen(self) -> None:
         for line in self.process.stdout:
-            self.times[line.split()[0]].append(time.monotonic())
+            name, _, report = line.rstrip().partition(" ")
+            self.times[name].append(time.monotonic())
+            self.reports[name].append(report)
 
-    def await_writes(self, name: str, count: int, since: float) -> list[float]:
-        def later() -> list[float]:
-            check(self.process.poll() is None, f"the writer of {name} has ended")
-            return [at for at in self.times[name] if at > since]
+    def stop(self) -> None:
+        self.process.kill()
+        self.process.wait()
+
+    def wait(self, condition: Callable[[], bool], name: str) -> None:
+        def holds() -> bool:
+            status = self.process.poll()
+            check(status is None, f"the program of {name} has ended with status {status}")
+            return condition()
 
         try:
-            wait_until(lambda: len(later()) >= count, SECONDS, f"{name} writes")
+            wait_until(holds, SECONDS, f"{name} goes on")
         except AssertionError:
             print(f"the writer said: {self.output.read_text(errors='replace')[-1500:]}")
             raise
+
+    def await_writes(self, name: str, count: int, since: float) -> list[float]:
+        def later() -> list[float]:
+            return [at for at in self.times[name] if at > since]
+
+        self.wait(lambda: len(later()) >= count, name)
         return later()
 
 
@@ -172,8 +195,7 @@ def outlast(site: Site, node: Member, writers: Sequence[Writer]) -> dict[str, fl
     return pauses
 
 
-def check_nothing_lost(site: Site, writers: Sequence[Writer]) -> int:
-    counts = {name: len(times) for writer in writers for name, times in writer.times.items()}
+def check_nothing_lost(site: Site, counts: dict[str, int]) -> int:
     wanted = {f"{name} {i}".encode() for name, count in counts.items() for i in range(count)}
     check_eq(wanted - set(site.nodes[0].call("SUNION", *site.sets())), set(), "lost writes")
     return len(wanted)
@@ -197,10 +219,10 @@ def check_failovers(
             rounds.append(outlast(site, node, writers))
             node.start()
             site.wait_serving()
-        count = check_nothing_lost(site, writers)
+        counts = {name: len(times) for writer in writers for name, times in writer.times.items()}
+        count = check_nothing_lost(site, counts)
     finally:
         for writer in writers:
-            writer.process.kill()
-            writer.process.wait()
+            writer.stop()
     longest = ", ".join(f"{name} {max(r[name] for r in rounds):.2f}" for name in rounds[0])
     print(f"  {count} writes, none lost; longest pauses in s: {longest}")
