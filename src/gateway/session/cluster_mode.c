@@ -174,6 +174,14 @@ static uint32_t next_hop(const struct client *client, uint16_t slot)
     return oldest != t->self ? oldest : 0;
 }
 
+/* Whoever lists keys would miss some with an old map. phpredis fetches maps on other connections.
+ */
+static bool needs_map(const struct command *command)
+{
+    return command->section == SECTION_CLUSTER || command->policy == COMMAND_BY_CURSOR ||
+           command->policy == COMMAND_CLUSTER_SCAN || command->id == COMMAND_ID_DBSIZE;
+}
+
 /*
  * A client that connected soon after this node came, or came back, may have learnt of it from
  * MOVED. It may not know a master that has joined either (SLOTS-11).
@@ -185,7 +193,7 @@ static bool may_crash_client(const struct session *session, uint32_t master)
     uint64_t came_us = MAX(t->woke_us, came_late ? t->settled_us : 0);
     return master > t->founder_count && came_us != 0 &&
            session->client.created_us < came_us + TOPOLOGY_FORMER_US &&
-           !session->redirect.has_pipelined && !session->redirect.has_asked &&
+           !session->redirect.has_pipelined && !session->redirect.needs_map &&
            cluster_mode_has_habit(&session->client, HABIT_NEEDS_REPLICAS);
 }
 
@@ -228,7 +236,7 @@ enum admission session_redirect(struct session *session,
         return redirect_subscriber(client, c, reply);
     }
     if (!is_movable(client, c) || is_bound_here(&session->multi)) {
-        session->redirect.has_asked |= c->command->section == SECTION_CLUSTER;
+        session->redirect.needs_map |= needs_map(c->command);
         return ADMISSION_GRANTED;
     }
     note_arrival(session);

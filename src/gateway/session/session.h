@@ -65,7 +65,7 @@ struct session_redirect {
     struct session_told *told; /* NULL before the first redirection */
     bool is_pipelined; /* The front says that the offered command has arrived with others. */
     bool has_pipelined;
-    bool has_asked;      /* It has sent a command of Redis Cluster, such as CLUSTER SLOTS. */
+    bool needs_map;      /* It has asked about the cluster, or for the keys of this master. */
     bool has_waited;     /* The offered command has been in AWAIT_COMPANY. */
     uint8_t lone_needed; /* So many commands must still come alone after the last pipeline. */
 };

@@ -213,7 +213,7 @@ def test_a_restarted_founder_sends_phpredis_to_no_newcomer() -> None:
     cluster.wait_voters(cluster.nodes)
     cluster.wait_agreed()
     key = next(key for key in "abc" if cluster.master_of(slot_of(key)) is not founder)
-    for line in ("CLIENT SETINFO LIB-NAME other", "CLUSTER SLOTS"):
+    for line in ("CLIENT SETINFO LIB-NAME other", "CLUSTER SLOTS", "SCAN 0", "KEYS *"):
         with cluster.client(founder) as client:
             client.call(*line.split())
             wait_until(lambda: "MOVED" in str(client.call("GET", key)), SETTLE_SECONDS, line)
