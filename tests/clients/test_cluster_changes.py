@@ -205,6 +205,9 @@ def shrink(site: ChangingSite, application: Application) -> None:
 def check_changes(groups: int, password: str | None = None, options: Sequence[str] = ()) -> None:
     site = ChangingSite(groups, password, options=["--spread-after", "2s", *options])
     site.start().wait_spread()
+    if password:
+        # Commands wait while the founders hash it, which takes long on a busy machine.
+        site.wait_all(lambda n: n.call("ACL", "SETUSER", "idle") == "OK", "users", GROWTH_SECONDS)
     with contextlib.closing(Application(site)) as application:
         application.start()
         application.check_works("at the start")
