@@ -43,7 +43,7 @@ struct pubsub_events {
     bool (*deliver)(struct subscriber *s, struct buf *frame);
     /* The subscriber may have missed a message. It gets no more, and must be disconnected. */
     void (*disconnect)(struct subscriber *s);
-    /* pubsub_evict has ended one of its subscriptions. */
+    /* pubsub_evict is about to end one of its subscriptions, and to deliver sunsubscribe. */
     void (*evicted)(struct subscriber *s);
 };
 

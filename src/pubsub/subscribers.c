@@ -429,6 +429,7 @@ static void evict(struct pubsub *p, struct subscription *subscription)
         disconnect(p, all); /* It is amid a command, which relies on its subscriptions. */
         return;
     }
+    p->options.events->evicted(s);
     resp_write_push(&p->frame, 3, 3);
     resp_write_bulk_text(&p->frame, "sunsubscribe");
     resp_write_bulk(&p->frame, subscription->pair.topic->id.name);
@@ -441,7 +442,6 @@ static void evict(struct pubsub *p, struct subscription *subscription)
     if (!end(p, subscription)) {
         s->all = NULL;
     }
-    p->options.events->evicted(s);
 }
 
 /* Returns false if some are left for a later step. Otherwise the topic may have been freed. */

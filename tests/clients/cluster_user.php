@@ -43,6 +43,8 @@ function scans(string $name, RedisCluster $client, object $settings): void
 // RedisCluster has no shard channels, so this subscribes to the ordinary ones of the same names.
 function listens(string $name, RedisCluster $client, object $settings): void
 {
+    // If a login times out within subscribe(), phpredis never calls back or returns.
+    array_map([$client, "ping"], $client->_masters());
     $client->subscribe($settings->channels, function ($_, $channel, $message) use ($name) {
         echo "$name $channel $message\n";
     });

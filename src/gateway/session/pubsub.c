@@ -208,10 +208,15 @@ static void on_gap(struct subscriber *subscriber)
     on_drop(subscriber);
 }
 
+/* Such a client is spared sunsubscribe: on a connection that it is closing, that kills ioredis 5.
+ */
 static void on_evicted(struct subscriber *subscriber)
 {
-    struct client *client = container_of(subscriber, struct client, subscriber);
-    client->must_close = client->must_close || cluster_mode_has_habit(client, HABIT_NEEDS_CLOSE);
+    struct session *session = session_of_subscriber(subscriber);
+    if (cluster_mode_has_habit(&session->client, HABIT_NEEDS_CLOSE)) {
+        session->client.must_close = true;
+        session_mark_dirty(session);
+    }
 }
 
 const struct pubsub_events *server_pubsub_events(void)

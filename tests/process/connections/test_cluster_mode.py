@@ -389,8 +389,7 @@ def test_shard_channels_leave_with_their_slots() -> None:
             subscriber.call("SSUBSCRIBE", moving)
             subscriber.call("SSUBSCRIBE", staying)
         victim.start()
-        for subscriber in (client, ioredis):
-            check_eq(subscriber.read(), [b"sunsubscribe", moving.encode(), 1], "the slot leaves")
+        check_eq(client.read(), [b"sunsubscribe", moving.encode(), 1], "the slot leaves")
         check_eq(ioredis.socket.recv(1), b"", "the end of the connection")
         check_eq([heir.call("SPUBLISH", name, 1) for name in (moving, staying)], [1, 2], "counts")
         check_eq([plain.read()[1], client.read()[1]], [moving.encode(), staying.encode()], "heard")
