@@ -7,6 +7,7 @@ const glide = require("@valkey/valkey-glide");
 const PAUSE_MS = 50;
 const TIMEOUT_MS = 3000;
 const START_MS = 60000; // A node's first login derives a key, which is slow on a busy machine.
+const COMMAND_MS = 20000; // Otherwise a login at a hung node holds up all subscriptions.
 const REFRESH_MS = 2000;
 const settings = JSON.parse(process.env.FAILOVER);
 const password = settings.password ?? undefined;
@@ -20,7 +21,7 @@ function ioredis(module, slotsRefreshInterval, complain) {
     shardedSubscribers: true,
     slotsRefreshInterval,
     slotsRefreshTimeout: TIMEOUT_MS,
-    redisOptions: { password },
+    redisOptions: { password, commandTimeout: slotsRefreshInterval && COMMAND_MS },
   };
   const client = new Cluster(addresses, options).on("error", complain);
   return {

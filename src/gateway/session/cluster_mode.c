@@ -42,11 +42,19 @@ bool session_may_have_resubscribed(const struct session *session)
             env_now_us(session->server->env) >= t->now_us + TOPOLOGY_SETTLED_US);
 }
 
+static enum admission wait_briefly(struct session *session)
+{
+    session_wait_begin(session, AWAIT_COMPANY, NULL);
+    session_wait_limit(session, COMPANY_MS);
+    return ADMISSION_WAITS;
+}
+
 /* While the slot is still announced the client may be ahead of this node, and is evicted later. */
-static enum admission redirect_subscriber(struct client *client,
+static enum admission redirect_subscriber(struct session *session,
                                           const struct txn_command *c,
                                           struct buf *reply)
 {
+    struct client *client = &session->client;
     struct topology *t = client->topology;
     uint16_t slot = slot_of_key(c->args[1]);
     for (size_t i = 2; i < c->arg_count; i++) {
@@ -54,14 +62,21 @@ static enum admission redirect_subscriber(struct client *client,
             return ADMISSION_GRANTED;
         }
     }
-    if (!slot_set_has(&t->own, slot)) {
+    if (!slot_set_has(&t->own, slot) ||
+        env_now_us(session->server->env) >= t->now_us + TOPOLOGY_SETTLED_US) {
         t->update(t);
+    }
+    /* Such a client never unsubscribes, so the other master must have let go of it first. */
+    bool needs_close = cluster_mode_has_habit(client, HABIT_NEEDS_CLOSE);
+    uint64_t changed_us = MAX(t->by_slot[slot].changed_us, t->woke_us);
+    if (needs_close && t->now_us < changed_us + TOPOLOGY_OVERLAP_US + t->news_us) {
+        return wait_briefly(session);
     }
     if (slot_set_has(&t->announced, slot) || !topology_is_former(t, slot) || t->why_down != NULL) {
         return ADMISSION_GRANTED;
     }
     cluster_mode_write_moved(client, slot, t->by_slot[slot].master, reply);
-    client->must_close = cluster_mode_has_habit(client, HABIT_NEEDS_CLOSE);
+    client->must_close = needs_close;
     return ADMISSION_REFUSED;
 }
 
@@ -214,9 +229,7 @@ static enum admission judge_first(struct session *session,
         }
         if (!has_waited && (r->has_pipelined || r->told == NULL)) {
             r->has_waited = true;
-            session_wait_begin(session, AWAIT_COMPANY, NULL);
-            session_wait_limit(session, COMPANY_MS);
-            return ADMISSION_WAITS;
+            return wait_briefly(session);
         }
     }
     note_told(session, slot);
@@ -233,7 +246,7 @@ enum admission session_redirect(struct session *session,
     if ((c->command->flags & COMMAND_PUSHES) != 0 &&
         command_topic_kind(c->command) == TOPIC_SHARD_CHANNEL &&
         command_channel_count(c->command, c->arg_count) > 0 && !client->is_multi) {
-        return redirect_subscriber(client, c, reply);
+        return redirect_subscriber(session, c, reply);
     }
     if (!is_movable(client, c) || is_bound_here(&session->multi)) {
         session->redirect.needs_map |= needs_map(c->command);

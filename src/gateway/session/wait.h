@@ -22,7 +22,7 @@ enum await {
     AWAIT_CLUSTER,    /* a level, a majority, the changes of all groups, or current users */
     AWAIT_CATALOG,    /* the prepared argument */
     AWAIT_TARGET,     /* the node of the client that REDIRECT names */
-    AWAIT_COMPANY,    /* further commands, which would rule out MOVED (SLOTS-3) */
+    AWAIT_COMPANY,    /* further commands (SLOTS-3), or a slot to settle (SLOTS-10) */
     AWAIT_PASSWORD,   /* scrypt */
     AWAIT_FRONT,      /* what only the front of a foreign session knows */
     /* The last command has started, and the next must not overtake it. */
