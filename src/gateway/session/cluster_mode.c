@@ -42,6 +42,13 @@ bool session_may_have_resubscribed(const struct session *session)
             env_now_us(session->server->env) >= t->now_us + TOPOLOGY_SETTLED_US);
 }
 
+/* With shardedSubscribers, ioredis is going to subscribe at the real master too. */
+static bool follows_slots(const struct client *client)
+{
+    struct bytes name = bytes_of_text("ioredis-cluster(ssubscriber)");
+    return client->name.size >= name.size && memcmp(client->name.data, name.data, name.size) == 0;
+}
+
 static enum admission wait_briefly(struct session *session)
 {
     session_wait_begin(session, AWAIT_COMPANY, NULL);
@@ -72,7 +79,8 @@ static enum admission redirect_subscriber(struct session *session,
     if (needs_close && t->now_us < changed_us + TOPOLOGY_OVERLAP_US + t->news_us) {
         return wait_briefly(session);
     }
-    if (slot_set_has(&t->announced, slot) || !topology_is_former(t, slot) || t->why_down != NULL) {
+    bool is_astray = follows_slots(client) || (topology_is_former(t, slot) && t->why_down == NULL);
+    if (slot_set_has(&t->announced, slot) || !is_astray) {
         return ADMISSION_GRANTED;
     }
     cluster_mode_write_moved(client, slot, t->by_slot[slot].master, reply);

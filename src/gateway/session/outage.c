@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "command/admin/client_tracking.h"
+#include "command/admin/cluster_mode.h"
 #include "command/admin/config.h"
 #include "command/admin/login.h"
 #include "command/rights.h"
@@ -98,6 +99,12 @@ static enum admission await_users(struct session *session,
         return ADMISSION_WAITS;
     }
     session_refuse_without_users(session, reply);
+    /* Some Cluster clients ignore a failed subscription, and try again only on a new connection. */
+    struct client *client = &session->client;
+    if (client->topology != NULL && (command->flags & COMMAND_PUSHES) != 0 &&
+        cluster_mode_has_habit(client, HABIT_NEEDS_CLOSE)) {
+        client->must_close = true;
+    }
     return ADMISSION_REFUSED;
 }
 
