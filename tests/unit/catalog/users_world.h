@@ -131,7 +131,7 @@ static void boot(enum acl_state state, const char *requirepass)
     fake_env_init(&w.env);
     acl_init(&w.acl,
              &w.env.base,
-             &(struct acl_options){state, requirepass, 1, .= ACL_PRESET_CHANGES});
+             &(struct acl_options){state, requirepass, 1, .seeding = ACL_PRESET_CHANGES});
     w.catalog = catalog_create(&(struct catalog_options){
         .env = &w.env.base,
         .acl = &w.acl,
