@@ -41,6 +41,7 @@ struct listener {
     uint32_t node;
     uint32_t since; /* the number of the first message that was published after it subscribed */
     bool is_dropped;
+    uint32_t evictions;
     uint32_t count;
     uint8_t got[MESSAGES_MAX]; /* the numbers of the messages, in order of arrival */
 };
@@ -75,6 +76,11 @@ static inline void on_drop(struct subscriber *s)
     container_of(s, struct listener, subscriber)->is_dropped = true;
 }
 
+static inline void on_evicted(struct subscriber *s)
+{
+    container_of(s, struct listener, subscriber)->evictions++;
+}
+
 static inline bool on_has_room(void *owner, uint32_t node, enum peer_class class, bool is_late)
 {
     (void)class;
@@ -100,7 +106,11 @@ static inline void on_send(void *owner,
 
 static inline void start_node(struct world *w, uint32_t node)
 {
-    static const struct pubsub_events events = {.deliver = on_deliver, .disconnect = on_drop};
+    static const struct pubsub_events events = {
+        .deliver = on_deliver,
+        .disconnect = on_drop,
+        .evicted = on_evicted,
+    };
     struct member *m = &w->members[node];
     fake_env_init(&m->env);
     m->channels = (struct channels){.has_room = on_has_room, .send = on_send, .owner = m};

@@ -1,4 +1,5 @@
-/* Tests for topics with very many subscribers on one node (PUBSUB-9, PUBSUB-11). */
+/* Tests for topics with very many subscribers on one node (PUBSUB-9, PUBSUB-11, SLOTS-10). */
+#include "data/slot_set.h"
 #include "pubsub_world.h"
 
 #define CROWD (LIMIT_DEFAULT_CONNECTIONS + 5u)
@@ -63,5 +64,44 @@ TEST(older_builds_are_told_no_count_that_they_would_refuse)
     w->level = LEVEL_HOSTS;
     settle(w);
     CHECK_EQ(pubsub_subscribers_of(w->members[2].pubsub, CHANNEL), CROWD);
+    stop(w);
+}
+
+static struct topic_name shard(const char *name)
+{
+    return (struct topic_name){TOPIC_SHARD_CHANNEL, bytes_of_text(name)};
+}
+
+TEST(an_eviction_takes_several_turns_and_spares_other_ports_slots_and_kinds)
+{
+    struct world *w = start(LEVEL_NEWEST);
+    struct pubsub *p = w->members[1].pubsub;
+    struct slot_set port = {{0}};
+    struct slot_set gone = {{0}};
+    slot_set_add_one(&gone, slot_of_key(CHANNEL.name));
+    for (unsigned i = 0; i < CROWD; i++) {
+        crowd[i].subscriber.slots = i % 5 != 0 ? &port : NULL;
+        pubsub_subscribe(p, &crowd[i].subscriber, shard("news"));
+    }
+    pubsub_subscribe(p, &crowd[1].subscriber, shard("stays"));
+    pubsub_subscribe(p, &crowd[2].subscriber, shard("{news}2"));
+    pubsub_unsubscribe(p, &crowd[2].subscriber, CHANNEL);
+    pubsub_reserve(p, &crowd[3].subscriber, 1, 1);
+    settle(w);
+    pubsub_evict(p, &port, &gone);
+    CHECK(crowd[1].evictions == 1 && crowd[CROWD - 3].evictions == 0);
+    leave(w, &crowd[CROWD - 1]);
+    pubsub_unsubscribe(p, &crowd[CROWD - 2].subscriber, shard("news"));
+    settle(w);
+    CHECK(crowd[1].count == 1 && crowd[1].got[0] == '1'); /* It has so many left. */
+    CHECK(crowd[2].count == 2 && !subscriber_is_active(&crowd[2].subscriber));
+    CHECK(crowd[3].count == 0 && crowd[3].is_dropped);
+    for (unsigned i = 4; i < CROWD; i++) {
+        CHECK_EQ(crowd[i].evictions, i % 5 != 0 && i < CROWD - 2 ? 1u : 0u);
+    }
+    CHECK_EQ(pubsub_subscribers_of(w->members[2].pubsub, shard("news")), CROWD / 5 + 1);
+    CHECK_EQ(pubsub_subscribers_of(w->members[2].pubsub, CHANNEL), CROWD - 2);
+    p->work_queue.steps = PUBSUB_TURN_STEPS;
+    pubsub_evict(p, &port, &gone); /* The node ends before this one. */
     stop(w);
 }
