@@ -4,8 +4,10 @@
 #include "base/level.h"
 #include "command/admin/sentinel.h"
 #include "command/help.h"
+#include "data/topology.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
+#include "pubsub/pins.h"
 
 /* PUBSUB CHANNELS looks at all channels, so it may match for longer than a message. */
 #define LISTING_STEPS_MAX (4u * (uint64_t)LIMIT_MATCH_STEPS)
@@ -269,6 +271,19 @@ static bool names_fit(struct command_call *call, enum topic_kind kind)
     return true;
 }
 
+/* A client in Cluster mode keeps the key events of a slot that its map may show here (SLOTS-5). */
+static void subscribe(struct command_call *call, struct topic_name topic)
+{
+    const struct topology *t = call->client->topology;
+    uint16_t slot = t != NULL ? topic_key_slot(topic) : SLOT_COUNT;
+    confirm(call, &topic.name);
+    pubsub_subscribe(call->server->pubsub, &call->client->subscriber, topic);
+    if (slot < SLOT_COUNT && (slot_set_has(&t->own, slot) || topology_is_former(t, slot))) {
+        pubsub_pin(call->server->pubsub, &call->client->subscriber, topic, slot);
+    }
+    write_count(call, topic.kind);
+}
+
 static enum command_result subscribe_run(struct command_call *call)
 {
     struct pubsub *pubsub = call->server->pubsub;
@@ -279,10 +294,11 @@ static enum command_result subscribe_run(struct command_call *call)
     if (done == 0 && !names_fit(call, kind)) {
         return COMMAND_ERROR;
     }
+    if (call->client->topology != NULL && kind != TOPIC_SHARD_CHANNEL) {
+        call->client->topology->update(call->client->topology);
+    }
     for (; done < count && call->reply->size < PIECE_BYTES; done++) {
-        confirm(call, &call->args[1 + done]);
-        pubsub_subscribe(pubsub, s, (struct topic_name){kind, call->args[1 + done]});
-        write_count(call, kind);
+        subscribe(call, (struct topic_name){kind, call->args[1 + done]});
     }
     pubsub_reserve(pubsub, s, count - done, name_bytes_after(call, done));
     call->client->names_done = done < count ? done : 0;

@@ -1,6 +1,15 @@
 data_lib = static_library(
     'room_data',
-    files('extent.c', 'master_scans.c', 'row.c', 'slot.c', 'slot_table.c', 'topology.c', 'traffic.c'),
+    files(
+        'extent.c',
+        'master_scans.c',
+        'pattern_slot.c',
+        'row.c',
+        'slot.c',
+        'slot_table.c',
+        'topology.c',
+        'traffic.c',
+    ),
     include_directories: root_inc,
     dependencies: [consensus_dep],
 )

@@ -1,8 +1,10 @@
 /* This file keeps the subscriptions of this node's clients, and delivers messages to them. */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "data/pattern_slot.h"
 #include "data/slot_set.h"
 #include "protocol/resp_writer.h"
+#include "pubsub/pins.h"
 #include "pubsub/pubsub_internal.h"
 
 /* So many subscribers are not in the CPU's caches, and a delivery takes this many times as long. */
@@ -29,6 +31,7 @@ struct subscription {
     struct pair pair;
     struct list owner_link;
     struct list topic_link;
+    uint16_t pinned_slot; /* or SLOT_COUNT */
 };
 
 /* These subscriptions of a topic have yet to get a message. Later ones are not owed it. */
@@ -111,7 +114,11 @@ void pubsub_subscribe(struct pubsub *p, struct subscriber *s, struct topic_name 
         return;
     }
     struct subscription *subscription = mem_alloc(sizeof *subscription);
-    *subscription = (struct subscription){.index_link.hash = hash_of(pair), .pair = pair};
+    *subscription = (struct subscription){
+        .index_link.hash = hash_of(pair),
+        .pair = pair,
+        .pinned_slot = SLOT_COUNT,
+    };
     list_append(&pair.owner->by_kind[topic.kind], &subscription->owner_link);
     list_append(&pair.topic->subscriptions, &subscription->topic_link);
     hash_index_add(&p->subscriptions, &subscription->index_link, ++p->subscription_count);
@@ -121,6 +128,25 @@ void pubsub_subscribe(struct pubsub *p, struct subscriber *s, struct topic_name 
     pair.owner->key_count += topic_is_of_keys(topic) ? 1 : 0;
     p->key_count += topic_is_of_keys(topic) ? 1 : 0;
     change_interest(p, pair.topic, true);
+}
+
+uint16_t topic_key_slot(struct topic_name topic)
+{
+    struct bytes name = topic.name;
+    size_t start = strlen(PUBSUB_KEYSPACE);
+    const uint8_t *colon = name.size > start ? memchr(name.data, ':', name.size) : NULL;
+    if (colon == NULL || memcmp(name.data, PUBSUB_KEYSPACE, start) != 0) {
+        return SLOT_COUNT;
+    }
+    struct bytes key = bytes_from(name, (size_t)(colon - name.data) + 1);
+    return topic.kind == TOPIC_PATTERN ? pattern_slot_of(key).slot : slot_of_key(key);
+}
+
+void pubsub_pin(struct pubsub *p, struct subscriber *s, struct topic_name topic, uint16_t slot)
+{
+    struct subscription *subscription = find(p, (struct pair){s->all, topic_find(p, topic)});
+    ensure(subscription != NULL);
+    subscription->pinned_slot = slot;
 }
 
 static void rest_destroy(struct rest *r)
@@ -291,7 +317,8 @@ static uint64_t deliver_some(struct pubsub *p,
     const struct topic *t = r->topic;
     uint64_t steps = 0;
     while (r->next != NULL && steps < steps_max) {
-        struct subscriptions *all = owner_of(r->next);
+        const struct subscription *one = container_of(r->next, struct subscription, topic_link);
+        struct subscriptions *all = one->pair.owner;
         r->next = r->next != r->last ? r->next->next : NULL;
         steps += PUBSUB_DELIVERY_STEPS;
         if (list_is_empty(&all->link)) {
@@ -299,7 +326,8 @@ static uint64_t deliver_some(struct pubsub *p,
         }
         if (key != NULL && all->subscriber->slots != NULL) {
             steps += key->size;
-            if (!slot_set_has(all->subscriber->slots, slot_of_key(*key))) {
+            uint16_t slot = slot_of_key(*key);
+            if (slot != one->pinned_slot && !slot_set_has(all->subscriber->slots, slot)) {
                 continue;
             }
         }

@@ -5,6 +5,7 @@
 #include "base/codec.h"
 #include "base/mem.h"
 #include "command/admin/cluster_mode.h"
+#include "data/pattern_slot.h"
 #include "data/topology.h"
 #include "gateway/session/internal.h"
 
@@ -13,23 +14,6 @@
 _Static_assert((MASTER_SCAN_TAG_ALL + 1) * PLACE_END <= (uint64_t)1 << 53, "cursors are exact");
 
 /* ---- patterns with a hash tag ---------------------------------------------------------------- */
-
-/* Returns the slot of all keys that the pattern can match, or SLOT_COUNT. */
-static uint16_t slot_of_pattern(struct bytes pattern)
-{
-    size_t open = SIZE_MAX;
-    for (size_t i = 0; i < MIN(pattern.size, LIMIT_PATTERN_BYTES); i++) {
-        uint8_t byte = pattern.data[i];
-        if (byte == '*' || byte == '?' || byte == '[' || byte == '\\') {
-            break;
-        }
-        if (byte == '}' && open != SIZE_MAX) {
-            return i > open + 1 ? slot_of_key(pattern) : SLOT_COUNT;
-        }
-        open = byte == '{' ? MIN(open, i) : open;
-    }
-    return SLOT_COUNT;
-}
 
 static bool answers_for(const struct client *client, uint16_t slot)
 {
@@ -101,7 +85,8 @@ static uint64_t choose_pass(struct session_request *r, const struct scan_options
 {
     const struct client *client = &r->session->client;
     struct topology *t = client->topology;
-    r->scan_slot = slot_of_pattern(o->pattern);
+    struct pattern_slot named = pattern_slot_of(o->pattern);
+    r->scan_slot = named.kind == PATTERN_OF_TAG ? named.slot : SLOT_COUNT;
     r->scan_tag = 0;
     if (o->cursor == 0) {
         t->update(t);
@@ -110,11 +95,16 @@ static uint64_t choose_pass(struct session_request *r, const struct scan_options
         return o->cursor != 0 || answers_for(client, r->scan_slot) ? o->cursor % PLACE_END
                                                                    : PLACE_END;
     }
+    /* There are too few passes to have one for each tag, so this covers all slots. */
+    if (o->cursor == 0 && named.kind == PATTERN_OF_LATE_TAG && !slot_set_has(&t->own, named.slot) &&
+        answers_for(client, named.slot)) {
+        return 0;
+    }
     uint8_t tag = o->cursor != 0 ? (uint8_t)(o->cursor / PLACE_END)
                                  : master_scan_begin(t, client->created_us);
     if (tag != 0 && master_scan_slots(t, tag) == NULL) {
-        return 0; /* Nobody knows what has moved, so it begins anew, without a tag, over all slots.
-                   */
+        /* Nobody knows what has moved, so it begins anew, without a tag, over all slots. */
+        return 0;
     }
     r->scan_tag = tag;
     return o->cursor % PLACE_END;
@@ -146,6 +136,20 @@ static void route_scan(struct session_request *r, const struct txn_command *c)
 
 /* ---- the other commands ---------------------------------------------------------------------- */
 
+static struct slot_set listed_slots(const struct client *client, struct bytes pattern)
+{
+    struct pattern_slot named = pattern_slot_of(pattern);
+    struct slot_set slots = {{0}};
+    if (named.kind != PATTERN_OF_TAG) {
+        slots = client->topology->own;
+    }
+    if ((named.kind == PATTERN_OF_TAG || named.kind == PATTERN_OF_LATE_TAG) &&
+        answers_for(client, named.slot)) {
+        slot_set_add_one(&slots, named.slot);
+    }
+    return slots;
+}
+
 static void count_own_bands(struct session_request *r, const struct txn_command *c)
 {
     uint8_t bands[sizeof(uint64_t)];
@@ -175,14 +179,10 @@ bool session_route_own(struct session_request *r, const struct txn_command *c)
     }
     session_fill_route(r, c, NULL, session_on_routed);
     r->route.only = c->command->id == COMMAND_ID_DBSIZE ? &t->counted : &t->own;
-    struct slot_set tagged = {{0}};
-    uint16_t slot =
-        c->command->merge == COMMAND_MERGE_ARRAY ? slot_of_pattern(c->args[1]) : SLOT_COUNT;
-    if (slot < SLOT_COUNT) {
-        r->route.only = &tagged;
-        if (answers_for(&r->session->client, slot)) {
-            slot_set_add_one(&tagged, slot);
-        }
+    struct slot_set listed;
+    if (c->command->merge == COMMAND_MERGE_ARRAY) {
+        listed = listed_slots(&r->session->client, c->args[1]);
+        r->route.only = &listed;
     }
     router_submit(r->session->server->router, &r->route);
     return true;

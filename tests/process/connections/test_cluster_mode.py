@@ -15,6 +15,7 @@ WATCHDOG_SECONDS = 400
 KEYS = sorted(b"key:%d" % number for number in range(500))
 REDIRECT_SECONDS = 1
 TOPOLOGY_AGE_SECONDS = 0.2
+FOUNDING_SECONDS = 2  # What a founder loses sooner does not make it a former master.
 LIBRARY = "#!lua name=lib\nredis.register_function('f', function() return 1 end)"
 
 _shared: list[Masters] = []
@@ -328,8 +329,9 @@ def tag_in(slots: set[int]) -> str:
 
 def check_finds_tag(cluster: Masters, node: Member, tag: str, keys: list[bytes]) -> None:
     with cluster.client(node) as client:
-        check_eq(client.call("KEYS", f"a{tag}*"), keys, "KEYS")
-        check_eq(scan(cluster, node, b"0", f"a{tag}*"), keys, "SCAN")
+        for pattern in (f"a{tag}*", f"*{tag}*", rf"a\{tag[:-1]}\}}*"):
+            check_eq(client.call("KEYS", pattern), keys, f"KEYS {pattern}")
+            check_eq(scan(cluster, node, b"0", pattern), keys, f"SCAN for {pattern}")
 
 
 def test_a_master_fails_and_returns() -> None:
@@ -376,13 +378,15 @@ def test_shard_channels_leave_with_their_slots() -> None:
     victim = next(node for node in cluster.nodes if node is not cluster.leader())
     wait_until(lambda: len(told_nodes(cluster, victim)[victim][2]) > 1, SETTLE_SECONDS, "a share")
     moving = tag_in(told_nodes(cluster, victim)[victim][2])
-    for node in set(cluster.nodes) - {victim}:
-        wait_until(lambda: cluster.call(node, "GET", moving), SETTLE_SECONDS, "MOVED")
+    cluster.wait_agreed()
+    time.sleep(FOUNDING_SECONDS)
     before = told_nodes(cluster, victim)
     victim.kill()
     cluster.wait_agreed()
     heir = cluster.master_of(slot_of(moving[1:-1]))
     staying = tag_in(before[heir][2])
+    early = cluster.client(heir)
+    early.call("SUBSCRIBE", f"__keyspace@0__:a{moving}")
     with cluster.client(heir) as client, cluster.client(heir) as ioredis, heir.client() as plain:
         ioredis.call("CLIENT", "SETINFO", "LIB-NAME", "ioredis")
         for subscriber in (client, ioredis, plain):
@@ -395,7 +399,11 @@ def test_shard_channels_leave_with_their_slots() -> None:
         check_eq([plain.read()[1], client.read()[1]], [moving.encode(), staying.encode()], "heard")
     cluster.wait_agreed()
     wait_until(lambda: "MOVED" in cluster.call(heir, "SSUBSCRIBE", moving), SETTLE_SECONDS, "MOVED")
-    heir.call("SET", f"a{moving}", 1)
+    heir.call("CONFIG", "SET", "notify-keyspace-events", "K$")
+    with early, cluster.client(heir) as late:
+        late.call("PSUBSCRIBE", f"__keyspace@*__:*{moving}*")
+        heir.call("SET", f"a{moving}", 1)
+        check_eq([early.read()[-1], late.read()[-1]], [b"set"] * 2, "events at a former master")
     for node in cluster.nodes:
         check_finds_tag(cluster, node, moving, [f"a{moving}".encode()] * (node in (heir, victim)))
 

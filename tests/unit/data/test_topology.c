@@ -1,3 +1,4 @@
+#include "data/pattern_slot.h"
 #include "data/topology.h"
 #include "harness.h"
 
@@ -56,6 +57,32 @@ TEST(a_set_has_exactly_the_range_that_was_added)
         }
         CHECK(slot_set_next(&set, 0) == tried[i].first);
         CHECK(slot_set_next(&set, tried[i].end) == SLOT_COUNT);
+    }
+}
+
+TEST(a_pattern_names_the_slot_of_its_tag_or_key)
+{
+    static const struct {
+        const char *pattern;
+        enum pattern_kind kind;
+        const char *key;
+    } cases[] = {
+        {"a}{b}{c}*", PATTERN_OF_TAG, "b"},
+        {"\\*\\{b\\-\\?\\}*", PATTERN_OF_TAG, "b-?"},
+        {"{{b}}", PATTERN_OF_TAG, "{b"},
+        {"a:*:{b}", PATTERN_OF_LATE_TAG, "b"},
+        {"[{b}]", PATTERN_OF_LATE_TAG, "b"},
+        {"a\\*{\\", PATTERN_OF_ONE_KEY, "a*{\\"},
+        {"{}{b}*", PATTERN_OF_ANY_SLOT, NULL},
+        {"{b?}", PATTERN_OF_ANY_SLOT, NULL},
+        {"a*", PATTERN_OF_ANY_SLOT, NULL},
+        {"", PATTERN_OF_ANY_SLOT, NULL},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct pattern_slot named = pattern_slot_of(bytes_of_text(cases[i].pattern));
+        const char *key = cases[i].key;
+        CHECK(named.kind == cases[i].kind);
+        CHECK(named.slot == (key != NULL ? slot_of_key(bytes_of_text(key)) : SLOT_COUNT));
     }
 }
 
