@@ -100,6 +100,7 @@ void testbed_add_machine(struct testbed *t)
         .older_level = UINT_MAX,
         .has_zookeeper = o->has_zookeeper,
         .has_sentinel = o->has_sentinel,
+        .has_cluster_port = o->has_cluster_port,
         .cluster = is_founder ? t->founders : NULL,
         .groups = is_founder ? o->groups : 0,
         .copies = o->copies,
@@ -218,7 +219,7 @@ static bool take_packet(struct bytes *inout_rest, struct bytes *out_packet)
 static void on_read(void *owner, struct bytes bytes)
 {
     struct testbed_client *c = owner;
-    bool is_resp = c->port == SIM_PORT_CLIENT;
+    bool is_resp = c->port != SIM_PORT_ZOOKEEPER;
     buf_append_bytes(&c->input, bytes);
     struct bytes rest = buf_bytes(&c->input);
     struct bytes reply;

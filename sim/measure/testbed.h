@@ -26,6 +26,7 @@ struct testbed_options {
     uint64_t turn_us;
     bool has_zookeeper;
     bool has_sentinel;
+    bool has_cluster_port;
 };
 
 struct testbed {

@@ -274,6 +274,7 @@ unit_tests = {
         'replication',
         'round_trips',
         'sentinel',
+        'cluster_mode',
         'far_reads',
         'script_chains',
         'sockets',

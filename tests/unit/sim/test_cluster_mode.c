@@ -1,0 +1,71 @@
+/* These tests of the port for Cluster clients need a cut link, a hang or exact timing (SLOTS). */
+#include "data/topology.h"
+#include "harness.h"
+#include "node/node_internal.h"
+#include "sim/measure/testbed.h"
+
+#define NODES 3u
+
+static struct testbed *start(uint32_t groups)
+{
+    struct testbed *t = testbed_create(&(struct testbed_options){
+        .seed = 1,
+        .founders = NODES,
+        .groups = groups,
+        .latency_us_max = MS_US,
+        .log_segment_bytes = 64 * KIB,
+        .has_cluster_port = true,
+    });
+    testbed_grow(t, NODES);
+    testbed_run_for(t, 2 * TOPOLOGY_SETTLED_US);
+    return t;
+}
+
+static const struct topology *view_of(const struct testbed *t, unsigned machine)
+{
+    return t->machines[machine].node->topologies[false];
+}
+
+/* Returns true if the masters in that machine's map cover all slots, each by its own map. */
+static bool is_covered(const struct testbed *t, unsigned machine)
+{
+    struct slot_set covered = {{0}};
+    struct slot_set all = {{0}};
+    slot_set_add(&all, (struct slot_range){0, SLOT_COUNT});
+    for (unsigned i = 0; i < NODES; i++) {
+        const struct topology *master = view_of(t, i);
+        bool is_listed = view_of(t, machine)->nodes[master->self].is_listed;
+        for (size_t w = 0; is_listed && w < COUNT_OF(all.words); w++) {
+            covered.words[w] |= master->announced.words[w];
+        }
+    }
+    return memcmp(&covered, &all, sizeof all) == 0;
+}
+
+static void check_covered_for(struct testbed *t, uint64_t us)
+{
+    for (; us > 0; us -= TESTBED_LOOK_US) {
+        testbed_run_for(t, TESTBED_LOOK_US);
+        for (unsigned i = 0; i < NODES; i++) {
+            CHECK(is_covered(t, i));
+        }
+    }
+}
+
+TEST(a_node_fails_only_when_no_other_reaches_it)
+{
+    for (uint32_t groups = 1; groups <= 4; groups *= 4) {
+        struct testbed *t = start(groups);
+        sim_network_cut(&t->network, 1, 2);
+        sim_network_cut(&t->network, 2, 1);
+        check_covered_for(t, 20 * SECOND_US);
+        sim_network_uncut(&t->network, 1, 2);
+        sim_network_uncut(&t->network, 2, 1);
+        check_covered_for(t, 10 * SECOND_US);
+        uint32_t hung = view_of(t, 2)->self;
+        sim_env_pause(&t->machines[2], 6 * SECOND_US);
+        testbed_run_for(t, 4 * SECOND_US);
+        CHECK(!view_of(t, 0)->nodes[hung].is_listed && !view_of(t, 1)->nodes[hung].is_listed);
+        testbed_destroy(t);
+    }
+}
