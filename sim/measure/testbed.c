@@ -224,7 +224,7 @@ static void on_read(void *owner, struct bytes bytes)
     struct bytes rest = buf_bytes(&c->input);
     struct bytes reply;
     while (is_resp ? resp_reply_take(&rest, &reply) : take_packet(&rest, &reply)) {
-        if (c->awaited == 0 || (is_resp && reply.data[0] == '-')) {
+        if (c->awaited == 0 || (is_resp && reply.data[0] == '-' && c->errors_allowed-- == 0)) {
             world_fail(&c->testbed->world, "a client got %.*s", (int)reply.size, reply.data);
             return;
         }

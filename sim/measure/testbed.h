@@ -66,6 +66,7 @@ struct testbed_client {
     /* If set, this follows each reply. The commands that it adds are sent without a flush. */
     void (*replied)(struct testbed_client *c);
     struct testbed *testbed;
+    unsigned errors_allowed; /* Each error in a reply takes one. */
     /* private */
     enum sim_port port;
     struct sim_conn *conn;

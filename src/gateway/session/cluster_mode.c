@@ -36,10 +36,12 @@ void session_set_topology(struct session *session, struct topology *topology)
 bool session_may_have_resubscribed(const struct session *session)
 {
     const struct topology *t = session->client.topology;
+    /* A command that has run soon after the hang may have been sent during it. */
+    bool has_hung = session->client.created_us < t->woke_us &&
+                    session->redirect.subscribed_us < t->woke_us + TOPOLOGY_SETTLED_US;
     return t->node_count > 1 &&
            subscriber_count(&session->client.subscriber, TOPIC_SHARD_CHANNEL) > 0 &&
-           (session->client.created_us < t->woke_us ||
-            env_now_us(session->server->env) >= t->now_us + TOPOLOGY_SETTLED_US);
+           (has_hung || env_now_us(session->server->env) >= t->now_us + TOPOLOGY_SETTLED_US);
 }
 
 /* With shardedSubscribers, ioredis is going to subscribe at the real master too. */
@@ -235,7 +237,10 @@ static enum admission judge_first(struct session *session,
         if (r->lone_needed > 0) {
             return ADMISSION_GRANTED;
         }
-        if (!has_waited && (r->has_pipelined || r->told == NULL)) {
+        /* A client that learns one slot from each MOVED must not wait every second. */
+        bool learns_slowly =
+            r->told != NULL && r->told->added_us > session->client.topology->changed_us;
+        if (!has_waited && (r->has_pipelined || !learns_slowly)) {
             r->has_waited = true;
             return wait_briefly(session);
         }
@@ -253,8 +258,11 @@ enum admission session_redirect(struct session *session,
     session->redirect.has_waited = false;
     if ((c->command->flags & COMMAND_PUSHES) != 0 &&
         command_topic_kind(c->command) == TOPIC_SHARD_CHANNEL &&
-        command_channel_count(c->command, c->arg_count) > 0 && !client->is_multi) {
-        return redirect_subscriber(session, c, reply);
+        command_channel_count(c->command, c->arg_count) > 0) {
+        if (subscriber_count(&client->subscriber, TOPIC_SHARD_CHANNEL) == 0) {
+            session->redirect.subscribed_us = client->topology->now_us;
+        }
+        return client->is_multi ? ADMISSION_GRANTED : redirect_subscriber(session, c, reply);
     }
     if (!is_movable(client, c) || is_bound_here(&session->multi)) {
         session->redirect.needs_map |= needs_map(c->command);

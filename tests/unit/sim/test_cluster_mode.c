@@ -69,3 +69,57 @@ TEST(a_node_fails_only_when_no_other_reaches_it)
         testbed_destroy(t);
     }
 }
+
+static void call(struct testbed_client *c, const char *command)
+{
+    testbed_add(c, bytes_of_text(command));
+    testbed_await(c);
+}
+
+/* Returns the machine that is the master of the key "a". */
+static unsigned master_of_a(const struct testbed *t)
+{
+    return view_of(t, 0)->by_slot[slot_of_key(bytes_of_text("a"))].master - 1;
+}
+
+static void hang_master(struct testbed *t)
+{
+    unsigned master = master_of_a(t);
+    sim_env_pause(&t->machines[master], 4 * SECOND_US);
+    testbed_run_for(t, 10 * SECOND_US);
+    CHECK_EQ(master_of_a(t), master);
+}
+
+TEST(a_connection_from_before_a_hang_can_subscribe_after_it)
+{
+    struct testbed *t = start(1);
+    struct testbed_client c;
+    testbed_connect(t, &c, master_of_a(t), SIM_PORT_CLUSTER);
+    testbed_await(&c);
+    call(&c, "HELLO 3");
+    hang_master(t);
+    call(&c, "SSUBSCRIBE a");
+    c.awaited++; /* the message */
+    call(&c, "SPUBLISH a text");
+    testbed_hang_up(&c);
+    testbed_destroy(t);
+}
+
+TEST(moved_under_an_earlier_map_does_not_expose_a_slow_pipeline)
+{
+    struct testbed *t = start(1);
+    struct testbed_client c;
+    testbed_connect(t, &c, (master_of_a(t) + 1) % NODES, SIM_PORT_CLUSTER);
+    testbed_await(&c);
+    c.errors_allowed = 1;
+    call(&c, "INCR a");
+    CHECK_EQ(c.errors_allowed, 0u);
+    hang_master(t);
+    testbed_add(&c, bytes_of_text("INCR a"));
+    testbed_flush(&c);
+    testbed_run_for(t, 40 * MS_US);
+    call(&c, "INCR a");
+    CHECK(bytes_equal_text(buf_bytes(&c.reply), ":2\r\n"));
+    testbed_hang_up(&c);
+    testbed_destroy(t);
+}
