@@ -225,6 +225,8 @@ static void note_contents(const struct run *r, bool out_contains[RUN_CONTENT_COU
     out_contains[RUN_SORTED_SETS] = tally_is_contained(&r->deals.on_sorted_sets);
     out_contains[RUN_SORTS] = tally_is_contained(&r->deals.sorts);
     out_contains[RUN_PAGED_SETS] = tally_is_contained(&r->objects.on_paged_sets);
+    out_contains[RUN_SLOT_MAPS] = tally_is_contained(&r->scanners.fetched);
+    out_contains[RUN_SCANS_ACROSS] = r->scanners.has_crossed;
     out_contains[RUN_NOTES] = tally_is_contained(&r->deals.notes);
     out_contains[RUN_TRANSFERS] = tally_is_contained(&r->deals.transfers);
     out_contains[RUN_LOADED] = tally_is_contained(&r->deals.loaded);
@@ -515,8 +517,6 @@ static struct run_result run_result(const struct run *r)
     note_subscribers(r, result.contains);
     note_streams(r, result.contains);
     result.contains[RUN_EARLY] = tally_is_contained(r->watch.early);
-    result.contains[RUN_SLOT_MAPS] = tally_is_contained(&r->scanners.fetched);
-    result.contains[RUN_SCANS_ACROSS] = r->scanners.has_crossed;
     result.contains[RUN_BACKUPS] = r->backups.has_survived;
     result.contains[RUN_BACKUPS_ACROSS] = r->backups.has_crossed;
     note_evictions(r, result.contains);
