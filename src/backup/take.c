@@ -202,8 +202,9 @@ static enum status cut(void *context)
     struct backup_catalog before = {0};
     struct backup_catalog after = {0};
     buf_clear(&t->records, SIZE_MAX);
-    enum status s = probe(t);
-    s = s == STATUS_OK ? begin(t) : s;
+    /* On spent disks, a new leader answers a probe only once BEGIN has let it log (BACKUP-10). */
+    enum status s = begin(t);
+    s = s == STATUS_OK ? probe(t) : s;
     if (s == STATUS_OK && !t->manifest.has_catalog) {
         return freeze(t);
     }
