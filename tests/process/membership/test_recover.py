@@ -8,6 +8,7 @@ import socket
 import subprocess
 import time
 from datetime import datetime
+from pathlib import Path
 
 import helpers  # noqa: F401
 import zk
@@ -299,12 +300,13 @@ def test_a_survivor_is_upgraded_after_the_loss():
 
 
 @long(*SOURCES)
-def test_a_restarted_node_admits_nobody_without_its_option():
+def test_a_restarted_node_without_its_last_users_needs_its_option():
     cluster = Members(2).start()
     survivor = cluster.nodes[0]
     survivor.call("ACL", "SETUSER", "ops", "on", ">ops", "+@all")
     survivor.call("CONFIG", "SET", "requirepass", "old")
     cluster.kill_all()
+    Path(survivor.data, "users.last").unlink(missing_ok=True)
     restart(survivor)
     check_says(survivor.verb("recover", 2, *ACCEPT, status=1), "start it with --requirepass")
     survivor.kill()
