@@ -52,24 +52,24 @@ def set_(_):
 
 # A budget is at least a tenth above its figure in bench/README.md.
 WORKLOADS = {
-    "get": Workload(get, 1, (15000, 3200)),
-    "get-16": Workload(get, 16, (7300, 700)),
-    "get-16-follower": Workload(get, 16, (700, 7100), True),
-    "set": Workload(set_, 1, (18500, 8600)),
-    "set-16": Workload(set_, 16, (13700, 6400)),
-    "set-16-follower": Workload(set_, 16, (9800, 13600), True),
-    "incr-16": Workload(lambda _: [("INCR", any_of("counter"))], 16, (12600, 6300)),
-    "multi": Workload(lambda i: [("MULTI",), *set_(i), *set_(i), ("EXEC",)], 1, (57000, 22200)),
-    "lpush": Workload(lambda _: [("LPUSH", "list", VALUE)], 1, (21500, 12900)),
-    "hset": Workload(lambda _: [("HSET", "hash", any_of("element"), VALUE)], 1, (23900, 14800)),
-    "sadd": Workload(lambda _: [("SADD", "set", any_of("other"))], 1, (21800, 13800)),
+    "get": Workload(get, 1, (12900, 900)),
+    "get-16": Workload(get, 16, (7100, 500)),
+    "get-16-follower": Workload(get, 16, (500, 7100), True),
+    "set": Workload(set_, 1, (15700, 6300)),
+    "set-16": Workload(set_, 16, (11600, 5500)),
+    "set-16-follower": Workload(set_, 16, (7800, 11300), True),
+    "incr-16": Workload(lambda _: [("INCR", any_of("counter"))], 16, (11300, 5700)),
+    "multi": Workload(lambda i: [("MULTI",), *set_(i), *set_(i), ("EXEC",)], 1, (48500, 17700)),
+    "lpush": Workload(lambda _: [("LPUSH", "list", VALUE)], 1, (20000, 10800)),
+    "hset": Workload(lambda _: [("HSET", "hash", any_of("element"), VALUE)], 1, (22400, 13000)),
+    "sadd": Workload(lambda _: [("SADD", "set", any_of("other"))], 1, (21300, 12200)),
     "zadd": Workload(
-        lambda i: [("ZADD", "zset", random.randrange(KEYS), any_of("element"))], 1, (31600, 23500)
+        lambda i: [("ZADD", "zset", random.randrange(KEYS), any_of("element"))], 1, (31600, 23200)
     ),
-    "xadd": Workload(lambda _: [("XADD", "stream", "*", "field", VALUE)], 1, (24300, 15300)),
-    "release": Workload(lambda i: [script(RELEASE, 1, f"lock:{i}", "token")], 1, (70000, 17700)),
+    "xadd": Workload(lambda _: [("XADD", "stream", "*", "field", VALUE)], 1, (22800, 13300)),
+    "release": Workload(lambda i: [script(RELEASE, 1, f"lock:{i}", "token")], 1, (70000, 15400)),
     "take": Workload(
-        lambda i: [script(TAKE, 3, "list", "active", "deadlines", i)], 1, (140000, 35200)
+        lambda i: [script(TAKE, 3, "list", "active", "deadlines", i)], 1, (140000, 33500)
     ),
 }
 
