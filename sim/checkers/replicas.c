@@ -143,7 +143,18 @@ static void check_indexes(struct watch *w,
     }
 }
 
-/* Each hand-over excuses one term. */
+static bool is_losing_a_voter(const struct map *map, uint32_t g)
+{
+    for (uint32_t i = 0; map != NULL && g < map->group_count && i < map->groups[g].count; i++) {
+        const struct map_replica *r = &map->groups[g].replicas[i];
+        if (r->role == MAP_VOTER && r->wish != MAP_VOTER) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Each hand-over excuses one term. So does a move, which may follow a late split. */
 static void excuse_term(struct watch *w, uint32_t g, uint64_t term)
 {
     for (unsigned i = 0; i < w->network->machine_count; i++) {
@@ -152,6 +163,9 @@ static void excuse_term(struct watch *w, uint32_t g, uint64_t term)
             *passed_us = 0;
             w->groups[g].fixed_term++;
         }
+    }
+    if (term == w->groups[g].fixed_term + 1 && is_losing_a_voter(w->roster.map, g)) {
+        w->groups[g].fixed_term = term;
     }
     if (term > w->groups[g].fixed_term) {
         world_fail(w->world, "group %" PRIu32 ": an election without a fault", g);
