@@ -100,7 +100,13 @@ enum level {
     LEVEL_SERVER_NAME = 22,    /* Scripts may say `server` for `redis`. */
     LEVEL_FIELD_COUNTS = 22,   /* Hashes with fields that expire are counted. */
     LEVEL_REFUSALS = 22,       /* Health reports count what made clients fail. */
-    LEVEL_NEWEST = LEVEL_HOSTS,
+    /* Leases are renewed and ended ahead of the commands that wait for their group. */
+    LEVEL_LEASE_PRIORITY = 23,
+    LEVEL_SASL = 23,          /* There are logins by SASL, and the ACL schemes `sasl` and `x509`. */
+    LEVEL_SESSION_USERS = 23, /* ZooKeeper's sessions end with their users. */
+    LEVEL_LARGE_ZNODES = 23,  /* The limit of a znode can be raised. */
+    LEVEL_SUBTREES = 23,      /* A subtree can be imported into a tree that is in use. */
+    LEVEL_NEWEST = LEVEL_LEASE_PRIORITY,
 };
 
 #endif
