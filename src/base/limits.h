@@ -374,14 +374,23 @@
 
 /*
  * Limits a request of a ZooKeeper client, and with it a znode's data. Beyond it the connection is
- * closed, as in ZooKeeper.
+ * closed, as in ZooKeeper. `--zookeeper-max-buffer` changes it.
+ *
+ * Builds below LEVEL_LARGE_ZNODES take no more data from a log.
  */
 #define LIMIT_ZNODE_REQUEST_BYTES (MIB - 1u)
+/* Limits `--zookeeper-max-buffer`. */
+#define LIMIT_ZOOKEEPER_BUFFER_BYTES LIMIT_VALUE_BYTES
+/*
+ * Limits the operations of a `multi`, and the paths of a `setWatches`. Beyond it the client gets
+ * `BadArguments`. Every replica stores the changes of a `multi` in one step.
+ */
+#define LIMIT_ZNODE_PARTS 262144u
 /*
  * Limits the reply to a read, such as a list of children. Beyond it the client gets
  * `MarshallingError`.
  */
-#define LIMIT_ZNODE_REPLY_BYTES (32u * MIB)
+#define LIMIT_ZNODE_REPLY_BYTES (LIMIT_ZOOKEEPER_BUFFER_BYTES + KIB)
 /* Limits a path. Beyond it the client gets `BadArguments`. */
 #define LIMIT_ZNODE_PATH_BYTES (4u * KIB)
 /*
@@ -407,6 +416,11 @@
  */
 #define LIMIT_ZNODE_WRITE_BYTES (64u * MIB)
 /*
+ * Limits what a `multi` of more than 1 MiB reads or writes. Up to here, that may be 64 times its
+ * own size.
+ */
+#define LIMIT_ZNODE_LARGE_WRITE_BYTES (512u * MIB)
+/*
  * Limits the ephemeral znodes that a session's end deletes in one step. The rest follows under
  * further zxids.
  */
@@ -431,7 +445,10 @@
 #define LIMIT_ZOOKEEPER_LOGIN_MS 10000u
 /* Limits the time that a connection's first requests wait for a login behind them. */
 #define LIMIT_ZOOKEEPER_LATE_LOGIN_MS 1000u
-/* Limits the size of the first requests that wait for a login behind them. */
+/*
+ * Limits the size of the first requests that wait for a login behind them. It grows by as much as
+ * `--zookeeper-max-buffer` is raised.
+ */
 #define LIMIT_ZOOKEEPER_LATE_LOGIN_BYTES (2u * MIB)
 /* Limits a node's new sessions in a minute that no login follows. Each of them takes a lease. */
 #define LIMIT_ZOOKEEPER_STRANGERS 16384u

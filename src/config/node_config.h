@@ -24,6 +24,7 @@ struct node_config {
     uint64_t cache_memory;        /* for rows and blocks of the store */
     uint64_t snapshot_rate;       /* bytes a second */
     uint64_t disk_reserve;        /* Writes are refused when less is free. */
+    uint64_t zookeeper_packet_bytes_max;
     uint64_t log_segment_bytes;
     uint32_t log_segments;                   /* closed segments kept before a sync frees them */
     uint32_t announce_ports[ENDPOINT_COUNT]; /* The default is the bound port. */
