@@ -433,6 +433,11 @@
  */
 #define LIMIT_HELD_EVENTS_BYTES (16u * MIB)
 /*
+ * Limits the waiting changes of znodes and their events, if `--zookeeper-max-buffer` is raised.
+ * Up to here, they may take 8 times that size.
+ */
+#define LIMIT_ZNODE_EVENTS_BYTES (128u * MIB)
+/*
  * Limits the sessions of ZooKeeper clients. The other half of their group's leases is left to named
  * locks.
  */
@@ -445,10 +450,7 @@
 #define LIMIT_ZOOKEEPER_LOGIN_MS 10000u
 /* Limits the time that a connection's first requests wait for a login behind them. */
 #define LIMIT_ZOOKEEPER_LATE_LOGIN_MS 1000u
-/*
- * Limits the size of the first requests that wait for a login behind them. It grows by as much as
- * `--zookeeper-max-buffer` is raised.
- */
+/* Limits the size of the first requests that wait for a login behind them. */
 #define LIMIT_ZOOKEEPER_LATE_LOGIN_BYTES (2u * MIB)
 /* Limits a node's new sessions in a minute that no login follows. Each of them takes a lease. */
 #define LIMIT_ZOOKEEPER_STRANGERS 16384u

@@ -44,6 +44,7 @@ struct settings {
     uint64_t event_flags;          /* notify-keyspace-events, as in notify/event.h */
     uint64_t tracked_keys;         /* tracking-table-max-keys; LIMIT_TRACKED_KEYS holds beside it */
     uint64_t client_order;         /* an enum client_order, for those that have no other */
+    uint32_t zookeeper_max_buffer; /* fixed at the start */
     uint32_t io_threads;           /* those beside the loop; fixed at the start */
     bool is_expiring;              /* background expiry is on (DEBUG SET-ACTIVE-EXPIRE) */
     struct settings_thresholds thresholds;
