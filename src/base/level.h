@@ -106,6 +106,7 @@ enum level {
     LEVEL_SESSION_USERS = 23, /* ZooKeeper's sessions end with their users. */
     LEVEL_LARGE_ZNODES = 23,  /* The limit of a znode can be raised. */
     LEVEL_SUBTREES = 23,      /* A subtree can be imported into a tree that is in use. */
+    LEVEL_ENSEMBLE = 23,      /* Nodes tell each other what the four-letter words show. */
     LEVEL_NEWEST = LEVEL_LEASE_PRIORITY,
 };
 

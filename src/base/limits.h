@@ -454,6 +454,8 @@
 #define LIMIT_ZOOKEEPER_LATE_LOGIN_BYTES (2u * MIB)
 /* Limits a node's new sessions in a minute that no login follows. Each of them takes a lease. */
 #define LIMIT_ZOOKEEPER_STRANGERS 16384u
+/* Limits the list of paths in the answer to `wchc`, `wchp` or `dump`. */
+#define LIMIT_ZOOKEEPER_LISTING_BYTES (8u * MIB)
 
 /* ---- Users ----------------------------------------------------------------------------------- */
 

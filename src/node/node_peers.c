@@ -132,7 +132,8 @@ static enum status receive(struct node *node, uint32_t from, struct bytes messag
         return cluster_sightings_receive(&node->cluster, from, message);
     }
     if (kind == MESSAGE_PUBSUB || kind == MESSAGE_WAITS || kind == MESSAGE_CENSUS ||
-        kind == MESSAGE_USES || kind == MESSAGE_CLIENTS || kind == MESSAGE_EPOCHS) {
+        kind == MESSAGE_USES || kind == MESSAGE_CLIENTS || kind == MESSAGE_EPOCHS ||
+        kind == MESSAGE_ENSEMBLE) {
         return channels_received(&node->channels, (uint8_t)kind, from, message);
     }
     if (!node->cluster.has_started_groups) {
@@ -175,6 +176,7 @@ static enum status receive(struct node *node, uint32_t from, struct bytes messag
     case MESSAGE_USES:
     case MESSAGE_CLIENTS:
     case MESSAGE_EPOCHS:
+    case MESSAGE_ENSEMBLE:
         break;
     }
     return STATUS_MALFORMED;

@@ -27,8 +27,9 @@ enum message_kind {
     MESSAGE_ZNODE_CHANGES = 21, /* notify: changes of ZooKeeper's tree (LEVEL_ZOOKEEPER) */
     MESSAGE_CLOCK = 22,         /* clock: a question for the time, or its answer (LEVEL_CLOCKS) */
     MESSAGE_SYNC = 23,          /* consensus: how far a leader has synced (LEVEL_PIPELINES) */
-    MESSAGE_CLIENTS = 24, /* session: settings, pauses, invalidations, MONITOR (LEVEL_HOSTS) */
-    MESSAGE_EPOCHS = 25,  /* node: the epochs that clients in Cluster mode see (LEVEL_HOSTS) */
+    MESSAGE_CLIENTS = 24,  /* session: settings, pauses, invalidations, MONITOR (LEVEL_HOSTS) */
+    MESSAGE_EPOCHS = 25,   /* node: the epochs that clients in Cluster mode see (LEVEL_HOSTS) */
+    MESSAGE_ENSEMBLE = 26, /* node: figures for the four-letter words (LEVEL_ENSEMBLE) */
 };
 
 #endif

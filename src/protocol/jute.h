@@ -44,6 +44,7 @@ enum zk_opcode {
     /* These are Dougong's own; see znode/znode.h. */
     ZK_LOAD = 1000,
     ZK_SUMMARY = 1001,
+    ZK_SESSIONS = 1002,
 };
 
 enum zk_error {
