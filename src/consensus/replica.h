@@ -367,6 +367,12 @@ uint64_t replica_pending_count(const struct replica *r);
 uint64_t replica_pending_bytes(const struct replica *r);
 /* Returns true if an entry of this size may be proposed without building up a long backlog. */
 bool replica_has_room(struct replica *r, uint64_t bytes);
+/* Returns true if an entry that must not wait for a backlog may be proposed all the same. */
+bool replica_has_spare_room(const struct replica *r, uint64_t bytes);
+/* Returns the last index that may be applied now (LOG-3), or 0 during an install. */
+uint64_t replica_ready_index(const struct replica *r);
+/* Lends such an entry that is not applied yet. It has no bytes unless it is a command. */
+struct bytes replica_ready_command(const struct replica *r, uint64_t index);
 /* Gets the configuration in force. */
 void replica_config(const struct replica *r, struct engine_config *out_config);
 

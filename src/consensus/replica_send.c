@@ -38,6 +38,9 @@
 #define PENDING_ENTRIES_PER_MS 16u
 #define PENDING_ENTRIES_MAX 4096u
 #define PENDING_BYTES_MAX (64u * MIB)
+/* Urgent entries may fill the log up to these bounds. The last other entry may have been huge. */
+#define SPARE_ENTRIES_MAX 131072u
+#define SPARE_BYTES_MAX (3u * PENDING_BYTES_MAX)
 
 /* ---- followers ------------------------------------------------------------------------------- */
 
@@ -167,6 +170,13 @@ static bool awaits_straggler(struct replica *r, const struct engine_config *conf
         }
     }
     return straggler_rate > best_rate / 4 * 3;
+}
+
+bool replica_has_spare_room(const struct replica *r, uint64_t bytes)
+{
+    return !r->is_full && !replica_is_transferring(r) && (!r->is_held || bytes <= SMALL_BYTES) &&
+           log_pending_bytes(r->log) <= r->log_bytes_max &&
+           replica_pending_count(r) < SPARE_ENTRIES_MAX && r->pending_bytes < SPARE_BYTES_MAX;
 }
 
 bool replica_links_have_room(struct replica *r, uint64_t bytes)

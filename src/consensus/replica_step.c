@@ -236,6 +236,18 @@ static uint64_t index_ready(const struct replica *r)
     return MIN(commit, allowed);
 }
 
+uint64_t replica_ready_index(const struct replica *r)
+{
+    return r->engine != NULL && !r->is_installing ? index_ready(r) : 0;
+}
+
+struct bytes replica_ready_command(const struct replica *r, uint64_t index)
+{
+    const struct kept_entry *e = replica_entry(r, index);
+    ensure(index > r->index_applied);
+    return bytes_of(e->payload, e->kind == ENGINE_ENTRY_COMMAND ? e->size : 0);
+}
+
 static bool can_apply(const struct replica *r)
 {
     return !r->is_installing && !r->is_waiting && index_ready(r) > r->index_applied;

@@ -261,6 +261,10 @@ void state_row_encode(struct buf *out, const struct state_row *row)
     if (row->level >= LEVEL_RESTORED_SETTINGS) {
         buf_append_u8(out, row->is_new);
     }
+    if (row->level >= LEVEL_LEASE_PRIORITY) {
+        buf_append_u64(out, row->lane.counter);
+        buf_append_u64(out, row->lane.time_ms);
+    }
     uint8_t count = append_databases(out, row->databases, row->level);
     out->data[count_at] = count;
     if (base->config.index > 0) {
@@ -307,6 +311,11 @@ static void decode_fields_of_levels(struct decoder *d, struct state_row *row)
     }
     if (row->level >= LEVEL_RESTORED_SETTINGS) {
         row->is_new = decode_bool(d);
+    }
+    if (row->level >= LEVEL_LEASE_PRIORITY) {
+        row->lane.counter = decode_u64(d);
+        row->lane.time_ms = decode_u64(d);
+        decoder_require(d, row->lane.counter <= row->operations);
     }
 }
 

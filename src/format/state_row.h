@@ -28,6 +28,12 @@ static inline bool head_rows_equal(const struct head_rows *a, const struct head_
            a->deletions == b->deletions && a->leases == b->leases;
 }
 
+/* Named locks and the tree count and tell the time by this, which no write of a key changes. */
+struct lane_clock {
+    uint64_t counter; /* Invariant: at most the operation counter. */
+    uint64_t time_ms;
+};
+
 struct state_row {
     struct replica_base base; /* without a configuration: config.index 0 and no members */
     unsigned level;           /* the group's level (base/level.h) */
@@ -47,6 +53,7 @@ struct state_row {
     struct loading_state load;       /* from LEVEL_BACKUP on */
     struct evict_settings maxmemory; /* from LEVEL_EVICTION on */
     bool is_new;                     /* from LEVEL_RESTORED_SETTINGS on */
+    struct lane_clock lane;          /* from LEVEL_LEASE_PRIORITY on */
 };
 
 /* Appends the row's value. At LEVEL_FIRST it uses the format of the first released build. */

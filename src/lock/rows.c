@@ -210,3 +210,17 @@ enum status lock_table_load(struct lock_table *t, uint64_t number, struct bytes 
     bool is_good = c->lease.kind == LEASE_SESSION ? load_session(t, &r) : load_claim(t, &r);
     return is_good ? STATUS_OK : STATUS_CORRUPT;
 }
+
+bool lock_table_copy_next(struct lock_table *t, const struct lock_table *from)
+{
+    struct omap_item item;
+    uint8_t next[sizeof(uint64_t)];
+    put_u64_be(next, omap_last(&t->leases, &item) ? get_u64_be(item.key.data) + 1 : 0);
+    if (!omap_seek(&from->leases, bytes_of(next, sizeof next), &item)) {
+        return false;
+    }
+    const struct lease *l = omap_pointer_of(&item);
+    enum status status = lock_table_load(t, l->number, encode(l, &t->row));
+    ensure(status == STATUS_OK);
+    return true;
+}

@@ -23,6 +23,11 @@ struct lock_table *lock_table_create(const struct lock_table_options *options)
     return t;
 }
 
+void lock_table_connect(struct lock_table *t, const struct lock_table_options *options)
+{
+    t->options = *options;
+}
+
 void lock_table_destroy(struct lock_table *t)
 {
     if (t == NULL) {
@@ -395,7 +400,7 @@ enum lock_reading lock_table_read(struct lock_table *t,
         resp_write_simple(call->reply, "OK");
         break;
     case LOCK_RENEW:
-        zk_sessions_renew(t, r, call->reply);
+        zk_sessions_renew(t, r, call);
         break;
     case LOCK_INFO:
         lock_show(t, r, call);

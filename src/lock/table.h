@@ -31,6 +31,7 @@ struct lock_call {
     uint32_t node;     /* the gateway */
     uint32_t start_number;
     uint32_t slot_end; /* The group's slots end before this one. */
+    bool is_behind;    /* The table may lack entries that concern ZooKeeper's sessions. */
     uint8_t resp;
     struct buf *reply;
 };
@@ -38,11 +39,15 @@ struct lock_call {
 struct lock_table;
 
 struct lock_table *lock_table_create(const struct lock_table_options *options);
+/* Replaces the counter and the callbacks. */
+void lock_table_connect(struct lock_table *t, const struct lock_table_options *options);
 /* Frees memory and calls no callback. Accepts NULL. */
 void lock_table_destroy(struct lock_table *t);
 
 /* Adds a stored row. Rows must come in the order of their numbers. */
 MUST_CHECK enum status lock_table_load(struct lock_table *t, uint64_t number, struct bytes value);
+/* Loads the next row of another table, which has not changed since the first. False means none. */
+bool lock_table_copy_next(struct lock_table *t, const struct lock_table *from);
 /* Returns the number of leases, each of which has a row. */
 uint64_t lock_table_rows(const struct lock_table *t);
 

@@ -233,7 +233,9 @@ void lock_session_join(struct lock_table *t,
 
 /* The caller gives the lease its TTL and its version. */
 struct zk_session *zk_session_create(struct lock_table *t, uint64_t id, const uint8_t *secret);
-void zk_sessions_renew(struct lock_table *t, const struct lock_request *r, struct buf *reply);
+void zk_sessions_renew(struct lock_table *t,
+                       const struct lock_request *r,
+                       const struct lock_call *call);
 
 /* ---- invariants.c ---------------------------------------------------------------------------- */
 

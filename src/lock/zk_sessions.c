@@ -96,12 +96,18 @@ static struct lock_stub renew(struct lock_table *t, const struct lock_stub *aske
     return stub;
 }
 
-void zk_sessions_renew(struct lock_table *t, const struct lock_request *r, struct buf *reply)
+void zk_sessions_renew(struct lock_table *t,
+                       const struct lock_request *r,
+                       const struct lock_call *call)
 {
     struct bytes items = r->items;
     for (struct lock_stub asked; lock_stub_take(&items, &asked);) {
         struct lock_stub stub = renew(t, &asked);
+        if (call->is_behind && stub.left_ms == 0) {
+            /* Its handshake may be among the missing entries, so its gateway must ask again. */
+            stub = (struct lock_stub){.number = asked.number, .version = asked.version};
+        }
         lock_stub_append(&t->stubs, &stub);
     }
-    table_answer_stubs(t, reply);
+    table_answer_stubs(t, call->reply);
 }

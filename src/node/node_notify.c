@@ -40,6 +40,13 @@ static struct notify_replica look_at_znodes(void *owner, uint32_t group)
 {
     const struct node *node = owner;
     struct notify_replica r = look(owner, group);
+    if (r.is_here && node->cluster.has_started_groups) {
+        const struct router_group *g = &node->groups[group];
+        r.applied = shard_coordinated_index(g->shard);
+        r.is_inside = shard_is_coordinating_entry(g->shard);
+        r.has_backlog =
+            MAX(replica_commit_index(g->replica), replica_told_index(g->replica)) > r.applied;
+    }
     r.has_leader = r.has_leader || (node->router != NULL && !router_is_heard(node->router, group));
     return r;
 }

@@ -210,6 +210,16 @@ struct client_sessions *client_sessions_create(void)
     return d;
 }
 
+struct client_sessions *client_sessions_fork(const struct client_sessions *from)
+{
+    struct client_sessions *d = client_sessions_create();
+    for (size_t i = 0; i < from->count; i++) {
+        const struct gateway *g = &from->gateways[i];
+        gateway_raise(gateway_add(d, g->node, g->start_number), g->watermark);
+    }
+    return d;
+}
+
 void client_sessions_destroy(struct client_sessions *d)
 {
     if (d == NULL) {

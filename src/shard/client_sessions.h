@@ -32,6 +32,8 @@ enum client_sessions_verdict {
 };
 
 struct client_sessions *client_sessions_create(void);
+/* Creates a table with the start numbers and watermarks of another, but without its records. */
+struct client_sessions *client_sessions_fork(const struct client_sessions *from);
 void client_sessions_destroy(struct client_sessions *d);
 
 /*

@@ -5,6 +5,7 @@
 #include "shard/evict/parts.h"
 #include "shard/locks/parts.h"
 #include "shard/reads/parts.h"
+#include "shard/runahead/parts.h"
 #include "shard/script/parts.h"
 #include "shard/task.h"
 #include "shard/txn/parts.h"
@@ -34,10 +35,12 @@ static const struct part parts[] = {
     {PRIVATE(turn_share), .init = shard_turn_join, .stop = shard_turn_leave,
      .destroy = shard_turn_leave, .check = shard_turn_check},
     {.destroy = shard_apply_cancel},
+    {PRIVATE(backlog), .destroy = runahead_discard, .check = runahead_check},
     {PRIVATE(readers), .destroy = shard_readers_deinit, .check = shard_readers_check},
     {PRIVATE(script_queue), .init = script_queue_init, .destroy = script_queue_deinit,
      .check = script_queue_check},
     {.stop = tasks_stop, .is_idle = tasks_are_idle, .destroy = tasks_deinit, .check = tasks_check},
+    {.stop = runahead_cancel_task},
     {.refuse = shard_split_forget, .check = shard_split_check},
     {PRIVATE(leases), .init = shard_leases_init, .refuse = shard_leases_resign,
      .destroy = shard_leases_deinit, .check = shard_leases_check},

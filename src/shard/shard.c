@@ -59,6 +59,7 @@ void shard_halt_damaged(struct shard *s, enum status status)
 
 void shard_flush(struct shard *s)
 {
+    runahead_flush(s);
     script_queue_flush(s);
     admission_flush(s);
     shard_split_flush(s);
@@ -76,6 +77,7 @@ void shard_flush(struct shard *s)
 
 void shard_flush_reads(struct shard *s)
 {
+    runahead_flush(s);
     script_queue_flush(s);
     shard_end_turn(s);
 }
@@ -143,7 +145,8 @@ static bool awaits_rewind(const struct shard *s, const struct command *command)
 bool shard_may_delay(const struct shard *s)
 {
     return s->checks_locks || admission_is_needed(s) || s->rewind.is_wanted ||
-           !replica_is_leader(s->replica) || shard_awaits_level(s);
+           s->proposals.barrier > s->proposals.applied || !replica_is_leader(s->replica) ||
+           shard_awaits_level(s);
 }
 
 void shard_submit(struct shard *s, struct shard_request *r)
@@ -185,6 +188,7 @@ void shard_submit(struct shard *s, struct shard_request *r)
         return;
     }
     r->write.id = c.head.request;
+    shard_judge_urgency(s, r, c.command);
     cut_hold_submit(s, c.command);
     if (admission_is_needed(s)) {
         admission_submit(s, r);

@@ -65,7 +65,7 @@ struct shard_read {
     uint64_t round;         /* its read round or, at a follower, its request for the index */
     uint64_t clock_ms;      /* the leader's clock just after the read arrived */
     uint64_t ran_ms;        /* that clock if it is answered as it runs; else 0 */
-    uint64_t since_us;      /* at a follower: start of the current wait */
+    uint64_t since_us;      /* at a follower or the runahead: start of the wait */
     uint64_t copied_bytes;  /* at a follower: large replies so far for its order token */
     uint64_t proposal;      /* that of the expiry that it waits for */
     uint64_t vote;          /* for a whole database: newest vote whose outcome it awaits */
@@ -75,6 +75,8 @@ struct shard_read {
     struct read_copy *copy;   /* copies large values into its reply */
     struct reader *reader;    /* runs it in steps */
     unsigned expiries_met;    /* how often it has found a key or fields due */
+    uint64_t locking;         /* the last proposal that could change named locks when it arrived */
+    bool coordinates;         /* It reads named locks or the tree. */
     bool has_missed;          /* It has needed a fetch before. */
     bool is_copied;           /* Its copy or reader has completed the reply. */
     bool is_turned_away;      /* Its reader was given up, because others have large replies. */
@@ -87,6 +89,7 @@ struct shard_write {
     uint64_t proposal; /* that of the deletion that may make room for it */
     uint64_t age_ms;   /* transaction time of a PREPARE in the lock queue, else 0 */
     uint64_t ticket;   /* the last script that arrived before it */
+    bool is_urgent;    /* It may pass the entries that wait to be proposed (AHEAD-6). */
     bool is_own;       /* The leader has made this write, which is DONE once it is gathered. */
 };
 
@@ -454,6 +457,11 @@ bool shard_audit_bands(const struct shard *s);
 bool shard_audit_bytes(const struct shard *s, uint64_t *out_estimates);
 /* Returns true if the state contains a part of the entry after the applied index (STEP-2). */
 bool shard_is_inside_entry(const struct shard *s);
+/* Returns the last entry whose changes of locks and znodes are known. Apply may be far behind it.
+ */
+uint64_t shard_coordinated_index(const struct shard *s);
+/* Returns true if some such changes of the next entry may be known too. */
+bool shard_is_coordinating_entry(const struct shard *s);
 /* Returns a count that rises whenever applying makes progress, also within a long command. */
 uint64_t shard_apply_steps(const struct shard *s);
 /* Counts the pages of objects, the pages that wait for removal, and the chores of a replica. */

@@ -8,6 +8,7 @@
 #include "shard/loading/loading.h"
 #include "shard/locks/locks.h"
 #include "shard/reads/reads.h"
+#include "shard/runahead/runahead.h"
 #include "shard/script/queue.h"
 #include "shard/shard_keys.h"
 #include "shard/shard_state.h"
@@ -56,6 +57,8 @@ struct shard {
     struct script_queue *script_queue;
     struct lease_watch *leases;
     struct znode_sweeper *sweeper;
+    struct backlog_watch *backlog;
+    struct runahead *runahead; /* NULL unless it runs */
     struct active_expiry *expiry;
     struct chores *chores;
     struct eviction *eviction;
@@ -63,6 +66,7 @@ struct shard {
 
     /* With these, one folder tells another what it must allow for. */
     bool checks_locks;        /* Invariant: true whenever the lock queue might hold a write. */
+    bool coordinates;         /* Somebody has used named locks or the tree here. */
     bool has_seen_conflict;   /* A script or a gateway has had to start again, so chores yield. */
     uint32_t holding_readers; /* reads in steps that apply waits for */
     uint32_t early_reads;     /* submitted reads still to prefetch for */

@@ -139,6 +139,7 @@ static void put_head_rows(struct saving to,
         .level = state->level,
         .time_ms = state->time_ms,
         .operations = state->operations,
+        .lane = state->lane,
         .is_inside = progress->is_inside,
         .commands = progress->commands,
         .deletions_floor = deletions_floor(state->deletions),
@@ -491,6 +492,8 @@ enum status shard_restore(void *owner,
     s->state.level = to.row.level;
     s->state.time_ms = to.row.time_ms;
     s->state.operations = to.row.operations;
+    s->state.lane = to.row.lane;
+    shard_locks_connect(s, &s->apply.view.base);
     shard_use_deletions(s, to.state.deletions);
     memcpy(s->state.databases, to.row.databases, sizeof s->state.databases);
     s->saved.generation = generation;

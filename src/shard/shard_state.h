@@ -4,15 +4,17 @@
 
 #include "evict/settings.h"
 #include "format/loading.h"
+#include "format/state_row.h"
 #include "keyspace/loans.h"
 #include "shard/shard.h"
 #include "shard/txn/participant.h"
 
 /* This is equal on all replicas at the same index. Only apply and shard_restore change it. */
 struct group_state {
-    unsigned level;      /* limits what the log and the rows may contain (base/level.h) */
-    uint64_t time_ms;    /* group time; only a rewind lowers it (ORD-4, CLOCK-5) */
-    uint64_t operations; /* operation counter; never goes back (ORD-3) */
+    unsigned level;         /* limits what the log and the rows may contain (base/level.h) */
+    uint64_t time_ms;       /* group time; only a rewind lowers it (ORD-4, CLOCK-5) */
+    uint64_t operations;    /* operation counter; never goes back (ORD-3) */
+    struct lane_clock lane; /* all zero below LEVEL_LEASE_PRIORITY */
     struct slot_range range;
     uint8_t range_version; /* how often the group has split */
     uint32_t split_epoch;  /* The plans of the maps up to this one are carried out or called off. */

@@ -181,6 +181,7 @@ unit_tests = {
         'shard_follow',
         'shard_large',
         'shard_leases',
+        'shard_runahead',
         'shard_limit',
         'shard_level',
         'shard_loading',

@@ -37,15 +37,17 @@ void shard_apply_deinit(struct shard *s)
 void shard_apply_restart(struct shard *s, bool is_inside, uint32_t commands)
 {
     shard_apply_cancel(s);
+    runahead_discard(s);
     s->progress = (struct progress){.is_inside = is_inside, .commands = commands};
 }
 
 /* ---- one command ----------------------------------------------------------------------------- */
 
 /* Finds the local request that waits for this command. Returns NULL if there is none. */
-static struct shard_request *find_waiting(struct proposal *p, const struct request_id *id)
+static struct shard_request *find_waiting(struct proposal *p, const struct progress *at)
 {
-    if (p == NULL || list_is_empty(&p->writes) || id->sequence == 0) {
+    const struct request_id *id = &at->request;
+    if (p == NULL || list_is_empty(&p->writes) || id->sequence == 0 || at->is_repeat) {
         return NULL;
     }
     struct shard_request *r = container_of(p->writes.next, struct shard_request, link);
@@ -64,6 +66,15 @@ enum status shard_apply_stopped(const struct shard *s)
     return v->damage != STATUS_OK ? v->damage : STATUS_NOT_CACHED;
 }
 
+/* The commands of an entry share its seed, and each takes a range of its own from there. */
+uint64_t shard_place_command(const struct shard *s, const struct progress *at, struct execution *e)
+{
+    uint64_t own = (uint64_t)at->commands << 32;
+    e->extent_next.origin = (uint64_t)s->options.group << EXTENT_ORIGIN_GROUP_SHIFT | at->index;
+    e->extent_next.serial = own;
+    return at->seed + own;
+}
+
 static enum status run(struct shard *s, const struct shard_command *c, struct buf *reply)
 {
     struct view_local *v = &s->apply.view;
@@ -74,16 +85,13 @@ static enum status run(struct shard *s, const struct shard_command *c, struct bu
         shard_shuts_out_logged(s, c, reply)) {
         return STATUS_OK;
     }
-    /* The commands of an entry share its seed, and each takes a range of its own from there. */
-    uint64_t own = (uint64_t)s->progress.commands << 32;
     shard_view_begin(s, v, c->head.database);
-    v->execution.extent_next.serial = own;
     s->apply.write_set.says_created = s->state.level >= LEVEL_LOCKS;
     shard_changes_begin(s, c->command);
     struct command_call call = shard_call(s, c, &v->base, reply);
-    call.seed = s->progress.seed + own;
+    call.seed = shard_place_command(s, &s->progress, &v->execution);
     if (shard_handlers[c->command->id].run != NULL) {
-        return shard_handlers[c->command->id].run(s, &call);
+        return shard_run_internal(s, &call);
     }
     enum command_result result = command_run_named(&call);
     return result == COMMAND_NOT_CACHED ? shard_apply_stopped(s) : STATUS_OK;
@@ -97,6 +105,24 @@ static bool is_blocked(struct shard *s, const struct shard_command *c)
     }
     reached("shard: an entry meets a locked key");
     return true;
+}
+
+void shard_answer_copy(struct buf *reply,
+                       const struct command *command,
+                       enum client_sessions_verdict verdict,
+                       struct bytes remembered)
+{
+    if (verdict == REQUEST_FINISHED) {
+        reached("shard: a request below its watermark");
+        shard_write_lost(reply, command, "came too late to say whether it was executed before");
+        return;
+    }
+    reached("shard: a retry found its reply");
+    if (remembered.size > 0) {
+        buf_append_bytes(reply, remembered);
+    } else {
+        shard_write_lost(reply, command, "was executed; its reply was too large to keep");
+    }
 }
 
 /*
@@ -132,16 +158,10 @@ static enum status execute(struct shard *s, const struct shard_command *c, struc
         }
         break;
     case REQUEST_EXECUTED:
-        reached("shard: a retry found its reply");
-        if (remembered.size > 0) {
-            buf_append_bytes(reply, remembered);
-        } else {
-            shard_write_lost(reply, c->command, "was executed; its reply was too large to keep");
-        }
+        shard_answer_copy(reply, c->command, REQUEST_EXECUTED, remembered);
         break;
     case REQUEST_FINISHED:
-        reached("shard: a request below its watermark");
-        shard_write_lost(reply, c->command, "came too late to say whether it was executed before");
+        shard_answer_copy(reply, c->command, REQUEST_FINISHED, remembered);
         break;
     }
     return status;
@@ -241,7 +261,7 @@ static enum status step_task(struct shard *s, struct proposal *p)
         }
         return STATUS_NOT_CACHED;
     }
-    struct shard_request *r = find_waiting(p, &s->progress.request);
+    struct shard_request *r = find_waiting(p, &s->progress);
     size_t before = r != NULL ? r->reply->size : 0;
     if (r != NULL) {
         buf_take(r->reply, &t->reply);
@@ -290,10 +310,14 @@ static enum status apply_command(struct shard *s,
     if (status != STATUS_OK) {
         return status;
     }
-    struct shard_request *r = find_waiting(p, &c.head.request);
+    s->progress.request = c.head.request;
+    if (s->runahead != NULL) {
+        runahead_meet(s);
+        s->progress.is_repeat = s->runahead != NULL && role_of(c.command) == ROLE_COORDINATION;
+    }
+    struct shard_request *r = find_waiting(p, &s->progress);
     struct buf *reply = r != NULL ? r->reply : &s->scratch_reply;
     size_t before = reply->size;
-    s->progress.request = c.head.request;
     s->progress.pass = c.head.pass;
     s->progress.load = r != NULL ? load_of(s, c.command) : 0;
     s->progress.has_place = shard_has_place(&c);
@@ -333,18 +357,18 @@ void shard_advance_time(struct shard *s, uint64_t stamp_ms)
     }
 }
 
-/* Places the reader behind the commands that have run, here or before the state was restored. */
-static enum status open_entry(struct shard *s, struct bytes entry, struct entry_reader *out_reader)
+enum status shard_open_entry(const struct progress *at,
+                             struct bytes entry,
+                             struct entry_reader *out_reader)
 {
     enum status status = entry_read(entry, out_reader);
-    if (status == STATUS_OK && s->progress.offset > 0) {
-        out_reader->at = entry.data + s->progress.offset;
+    if (status == STATUS_OK && at->offset > 0) {
+        out_reader->at = entry.data + at->offset;
         return STATUS_OK;
     }
-    for (uint32_t i = 0; i < s->progress.commands && status == STATUS_OK; i++) {
-        struct shard_command c;
-        reached("shard: a restored state contains part of an entry");
-        status = shard_read_command(s, &s->args, out_reader, &c);
+    for (uint32_t i = 0; i < at->commands && status == STATUS_OK; i++) {
+        struct entry_command c;
+        status = entry_skip(out_reader, &c);
     }
     return status;
 }
@@ -417,7 +441,10 @@ enum status shard_apply(void *owner, uint64_t index, struct bytes entry)
         charge_time(s, &charged_us);
     }
     if (status == STATUS_OK) {
-        status = open_entry(s, entry, &reader);
+        if (s->progress.commands > 0 && s->progress.offset == 0) {
+            reached("shard: a restored state contains part of an entry");
+        }
+        status = shard_open_entry(&s->progress, entry, &reader);
     }
     if (status != STATUS_OK) {
         return status;
@@ -430,8 +457,6 @@ enum status shard_apply(void *owner, uint64_t index, struct bytes entry)
     shard_count_from_stamp(s);
     struct proposal *p = shard_find_proposal(s, index);
     view_local_begin_entry(&s->apply.view);
-    s->apply.view.execution.extent_next.origin =
-        (uint64_t)s->options.group << EXTENT_ORIGIN_GROUP_SHIFT | index;
     s->apply.view.memory = replica_entry_memory(s->replica, index);
     status = apply_commands(s, &reader, p, &trail, &charged_us);
     s->apply.view.memory = NULL;

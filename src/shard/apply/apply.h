@@ -5,6 +5,7 @@
 #include "format/txn_message.h"
 #include "keyspace/write_set.h"
 #include "notify/znodes.h"
+#include "shard/client_sessions.h"
 #include "shard/shard_keys.h"
 #include "store/trail.h"
 
@@ -25,6 +26,7 @@ struct progress {
     bool has_place;
     bool is_blocked;
     bool is_moved;
+    bool is_repeat;     /* The runahead has run and answered it. */
     struct task *task;  /* NULL unless it runs in steps, and so between entries */
     enum status status; /* the task's result */
 };
@@ -45,6 +47,17 @@ void shard_advance_time(struct shard *s, uint64_t stamp_ms);
 MUST_CHECK enum status shard_apply_stopped(const struct shard *s);
 /* Cancels a paused command, because the state is replaced or freed. */
 void shard_apply_cancel(struct shard *s);
+/* Places the reader behind the commands that have run, here or before the state was restored. */
+MUST_CHECK enum status shard_open_entry(const struct progress *at,
+                                        struct bytes entry,
+                                        struct entry_reader *out_reader);
+/* Gives the command at this place in the log its ids for new extents, and returns its seed. */
+uint64_t shard_place_command(const struct shard *s, const struct progress *at, struct execution *e);
+/* Writes the reply to a request that is not new (DUP-2, DUP-3). */
+void shard_answer_copy(struct buf *reply,
+                       const struct command *command,
+                       enum client_sessions_verdict verdict,
+                       struct bytes remembered);
 /* Implements replica_events.apply. */
 MUST_CHECK enum status shard_apply(void *owner, uint64_t index, struct bytes entry);
 
@@ -71,6 +84,8 @@ bool shard_note_writer(struct shard *s, const struct request_id *id);
  * turns.
  */
 bool shard_may_pause(const struct shard *s);
+/* Returns true if the store must write back first, or if a reader must end. */
+bool shard_apply_is_held(const struct shard *s);
 /* Returns NOT_CACHED if apply must wait for the store or a reader. replica_resume then follows. */
 MUST_CHECK enum status shard_await_room(struct shard *s);
 /* Works like shard_await_room, and also waits if this turn has nothing left for the shard. */
@@ -154,6 +169,8 @@ void shard_changes_mute(struct shard *s);
 void shard_changes_commit(struct shard *s);
 /* Reports a change of the tree that has taken effect (ZK-13). */
 void shard_changes_znode(struct shard *s, const struct znode_change *change);
+/* Does the same for a change that an entry with this index makes, which may be ahead of apply. */
+void shard_changes_znode_at(struct shard *s, uint64_t index, const struct znode_change *change);
 /* These keep the changes of a yes vote, report them at COMMIT, and free them at either outcome. */
 void shard_changes_prepare(struct shard *s, const struct txn_work *work);
 void shard_changes_release(struct shard *s, const struct txn_id *id, struct bytes effects);

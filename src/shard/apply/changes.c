@@ -52,13 +52,19 @@ void shard_watch(struct shard *s, struct changes *out)
 void shard_watch_znodes(struct shard *s, struct changes *out)
 {
     s->changes->znodes = out;
+    s->coordinates = s->coordinates || out != NULL;
+}
+
+void shard_changes_znode_at(struct shard *s, uint64_t index, const struct znode_change *change)
+{
+    if (s->changes->znodes != NULL) {
+        changes_add_znode(s->changes->znodes, index, change);
+    }
 }
 
 void shard_changes_znode(struct shard *s, const struct znode_change *change)
 {
-    if (s->changes->znodes != NULL) {
-        changes_add_znode(s->changes->znodes, s->progress.index, change);
-    }
+    shard_changes_znode_at(s, s->progress.index, change);
 }
 
 void shard_changes_lose(struct shard *s)

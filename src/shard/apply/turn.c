@@ -51,8 +51,7 @@ static bool is_spent(const struct shard *s)
     return s->turn->apply_work > shard_work(s, SHARD_TURN_WORK) || s->turn->apply_us > APPLY_US;
 }
 
-/* Returns true if the store must write back first, or if a reader must end. */
-static bool is_held(const struct shard *s)
+bool shard_apply_is_held(const struct shard *s)
 {
     return store_is_pressed(s->store) || (shard_may_pause(s) && s->holding_readers > 0);
 }
@@ -61,7 +60,7 @@ static bool is_held(const struct shard *s)
 static void on_resume(struct shard *s)
 {
     struct shard_turn *turn = s->turn;
-    if (list_is_empty(&s->turn_share->link) && !is_held(s)) {
+    if (list_is_empty(&s->turn_share->link) && !shard_apply_is_held(s)) {
         list_append(&turn->waiting, &s->turn_share->link);
     }
     shard_timer_start(s, &s->turn_share->resume_timer, on_resume, SHARD_RESUME_MS);
@@ -82,7 +81,7 @@ static enum status resume_later(struct shard *s)
 
 enum status shard_await_room(struct shard *s)
 {
-    if (!is_held(s)) {
+    if (!shard_apply_is_held(s)) {
         return STATUS_OK;
     }
     reached("shard: apply waits for room in the store");

@@ -346,6 +346,7 @@ uint64_t shard_hash(const struct shard *s)
                         client_sessions_hash(s->state.client_sessions));
     hash = mix(hash, participant_hash(s->state.participant));
     hash = mix(hash, lock_table_hash(s->state.locks));
+    hash = mix(mix(hash, s->state.lane.counter), s->state.lane.time_ms);
     if (shard_has_loaded(s)) {
         struct buf load = buf_empty(KIB);
         loading_state_append(&load, &s->state.load);

@@ -68,7 +68,7 @@ static void on_gathered(struct shard_request *r, enum shard_verdict verdict)
 {
     struct ending *e = container_of(r, struct ending, request);
     if (verdict != SHARD_DONE) {
-        lock_table_put_off(e->shard->state.locks,
+        lock_table_put_off(shard_newest_locks(e->shard),
                            e->number,
                            shard_lease_clock_us(e->shard) + AGAIN_US);
     }
@@ -80,9 +80,9 @@ static const struct command *end_of(const struct shard *s,
                                     const struct lock_stub *stub,
                                     struct buf *out_argument)
 {
-    uint64_t term = lock_table_term(s->state.locks);
+    uint64_t term = lock_table_term(shard_newest_locks(s));
     struct zk_lease session;
-    if (!zk_lease_find(s->state.locks, stub->number, &session)) {
+    if (!zk_lease_find(shard_newest_locks(s), stub->number, &session)) {
         shard_lease_argument(out_argument, (struct lock_request){LOCK_END, .number = term}, stub);
         return lock_carrier(LOCK_END);
     }
@@ -127,8 +127,8 @@ static void end_lease(struct shard *s, const struct lock_stub *stub)
 static uint64_t apply_stall_us(struct shard *s, uint64_t now_us)
 {
     struct lease_watch *w = s->leases;
-    uint64_t applied = replica_applied(s->replica);
-    bool is_stuck = w->had_pending && applied == w->applied;
+    uint64_t applied = shard_coordinated_index(s);
+    bool is_stuck = (w->had_pending && applied == w->applied) || runahead_lock_wait_us(s) > TICK_US;
     w->stuck_us = is_stuck ? w->stuck_us + (now_us - w->ticked_us) : 0;
     w->applied = applied;
     w->had_pending = replica_last_index(s->replica) > applied;
@@ -155,9 +155,9 @@ static void on_tick(struct shard *s)
         reached("shard: the clock of the leases stands still");
     }
     for (unsigned i = 0;
-         !waits && i < TICK_LEASES_MAX && lock_table_next_due(s->state.locks) <= clock_us;
+         !waits && i < TICK_LEASES_MAX && lock_table_next_due(shard_newest_locks(s)) <= clock_us;
          i++) {
-        if (lock_table_take_due(s->state.locks, clock_us, &stub)) {
+        if (lock_table_take_due(shard_newest_locks(s), clock_us, &stub)) {
             end_lease(s, &stub);
         }
     }
@@ -171,20 +171,27 @@ static void stop_timer(struct shard *s)
     s->leases->had_pending = false;
 }
 
+bool shard_leads_leases(const struct shard *s)
+{
+    return replica_is_settled(s->replica) ||
+           (s->runahead != NULL && replica_is_leader(s->replica) &&
+            shard_coordinated_index(s) >= s->leases->inherited);
+}
+
 void shard_watch_leases(struct shard *s)
 {
     struct lease_watch *w = s->leases;
-    if (lock_table_term(s->state.locks) == 0 && replica_is_settled(s->replica)) {
-        lock_table_lead(s->state.locks, replica_term(s->replica), shard_lease_clock_us(s));
+    if (lock_table_term(shard_newest_locks(s)) == 0 && shard_leads_leases(s)) {
+        lock_table_lead(shard_newest_locks(s), replica_term(s->replica), shard_lease_clock_us(s));
     }
-    if (lock_table_term(s->state.locks) == 0 || lock_table_rows(s->state.locks) == 0 ||
-        s->is_stopped) {
+    if (lock_table_term(shard_newest_locks(s)) == 0 ||
+        lock_table_rows(shard_newest_locks(s)) == 0 || s->is_stopped) {
         w->had_pending = w->had_pending && w->due_us != 0;
         return;
     }
     uint64_t now_us = env_now_us(s->env);
     uint64_t clock_us = shard_lease_clock_us(s);
-    uint64_t next_us = lock_table_next_due(s->state.locks);
+    uint64_t next_us = lock_table_next_due(shard_newest_locks(s));
     uint64_t least_us = w->stuck_us > STALL_US ? STALL_US : MS_US;
     uint64_t wait_us = next_us > clock_us + least_us ? next_us - clock_us : least_us;
     uint64_t wait_ms = (MIN(wait_us, TICK_US) + MS_US - 1) / MS_US;
@@ -200,23 +207,24 @@ void shard_watch_leases(struct shard *s)
 static void pass_times_on(struct shard *s)
 {
     struct buf stubs = buf_empty(BUF_UNBOUNDED);
-    lock_table_times(s->state.locks, shard_lease_clock_us(s), &stubs);
+    lock_table_times(shard_newest_locks(s), shard_lease_clock_us(s), &stubs);
     s->options.leases_passed(s->options.owner,
                              s->options.group,
-                             lock_table_term(s->state.locks),
+                             lock_table_term(shard_newest_locks(s)),
                              buf_bytes(&stubs));
     buf_deinit(&stubs);
 }
 
 void shard_leases_resign(struct shard *s)
 {
-    if (lock_table_term(s->state.locks) == 0) {
+    s->leases->inherited = replica_read_index(s->replica);
+    if (lock_table_term(shard_newest_locks(s)) == 0) {
         return;
     }
     if (replica_is_transferring(s->replica) && s->options.leases_passed != NULL) {
         pass_times_on(s);
     }
-    lock_table_lead(s->state.locks, 0, 0);
+    lock_table_lead(shard_newest_locks(s), 0, 0);
     stop_timer(s);
 }
 

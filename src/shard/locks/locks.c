@@ -13,6 +13,7 @@
 static void put_row(void *owner, uint64_t number, const struct bytes *value)
 {
     struct shard *s = owner;
+    s->coordinates = true;
     buf_clear(&s->row_key, SIZE_MAX);
     row_key_append_lease(&s->row_key, s->options.group, s->saved.generation, number);
     if (value != NULL) {
@@ -24,13 +25,26 @@ static void put_row(void *owner, uint64_t number, const struct bytes *value)
     }
 }
 
+static void put_no_row(void *owner, uint64_t number, const struct bytes *value)
+{
+    (void)owner;
+    (void)number;
+    (void)value;
+}
+
+static void on_repeated_notice(void *owner, const struct lock_notice *notice)
+{
+    const struct shard *s = owner;
+    if (s->options.lock_seen != NULL) {
+        s->options.lock_seen(s->env, s->options.group, notice);
+    }
+}
+
 /* Only the leader tells, so that a notice comes once, and not again when the log is replayed. */
 static void on_notice(void *owner, const struct lock_notice *notice)
 {
     struct shard *s = owner;
-    if (s->options.lock_seen != NULL) {
-        s->options.lock_seen(s->env, s->options.group, notice);
-    }
+    on_repeated_notice(s, notice);
     if (!replica_is_leader(s->replica)) {
         return;
     }
@@ -53,6 +67,20 @@ struct lock_table *shard_locks_create(struct shard *s)
     return lock_table_create(&options);
 }
 
+void shard_locks_connect(struct shard *s, const struct view *view)
+{
+    struct lane lane = shard_lane(s, view);
+    struct lock_table_options options = {
+        .operations = lane.counter,
+        .hash_seed = s->options.hash_seed,
+        .put_row = lane.is_ahead ? put_no_row : put_row,
+        .notice = lane.locks == shard_newest_locks(s) ? on_notice : on_repeated_notice,
+        .owner = s,
+    };
+    lock_table_connect(lane.locks, &options);
+    s->coordinates = s->coordinates || lock_table_rows(lane.locks) > 0;
+}
+
 struct blob *shard_holders(void *shard, struct bytes name)
 {
     return lock_table_holders(((struct shard *)shard)->state.locks, name);
@@ -62,13 +90,13 @@ struct blob *shard_holders(void *shard, struct bytes name)
  */
 static uint64_t expected_grant(const struct shard *s, uint64_t number)
 {
-    uint64_t proposal = lock_table_expected(s->state.locks, number);
-    return proposal > s->proposals.applied && !shard_is_out_of_space(s) ? proposal : 0;
+    uint64_t proposal = lock_table_expected(shard_newest_locks(s), number);
+    return proposal > shard_coordinated_proposal(s) && !shard_is_out_of_space(s) ? proposal : 0;
 }
 
 bool shard_has_waited(const struct shard *s, uint64_t number)
 {
-    return lock_table_has_waited(s->state.locks, number) || expected_grant(s, number) != 0;
+    return lock_table_has_waited(shard_newest_locks(s), number) || expected_grant(s, number) != 0;
 }
 
 struct lock_counts shard_lock_counts(const struct shard *s)
@@ -104,11 +132,19 @@ static bool name_as_key(void *ctx, struct bytes name)
     return to->fn(to->ctx, DATABASE_HOLDERS, name, true);
 }
 
-bool shard_locks_each_key(struct shard *s, struct bytes argument, command_key_fn fn, void *ctx)
+bool shard_locks_each_name(struct lock_table *t,
+                           struct bytes argument,
+                           command_key_fn fn,
+                           void *ctx)
 {
     struct lock_request request;
     return lock_request_read(argument, &request) != STATUS_OK ||
-           lock_table_each_name(s->state.locks, &request, name_as_key, &(struct naming){fn, ctx});
+           lock_table_each_name(t, &request, name_as_key, &(struct naming){fn, ctx});
+}
+
+bool shard_locks_each_key(struct shard *s, struct bytes argument, command_key_fn fn, void *ctx)
+{
+    return shard_locks_each_name(shard_newest_locks(s), argument, fn, ctx);
 }
 
 static struct lock_request request_in(const struct shard *s)
@@ -125,9 +161,7 @@ static struct lock_call call_of(const struct shard *s,
                                 struct buf *reply)
 {
     return (struct lock_call){
-        .time_ms = s->state.time_ms,
         .clock_us = shard_lease_clock_us(s),
-        .term = s->progress.term,
         .node = id->node,
         .start_number = id->start_number,
         .slot_end = s->state.range.end,
@@ -139,8 +173,11 @@ static struct lock_call call_of(const struct shard *s,
 enum status shard_locks_apply(struct shard *s, const struct command_call *call)
 {
     struct lock_request request = request_in(s);
-    struct lock_call lock_call = call_of(s, &s->progress.request, call->resp, call->reply);
-    lock_table_apply(s->state.locks, &request, &lock_call);
+    struct lane lane = shard_lane(s, call->view);
+    struct lock_call lock_call = call_of(s, &lane.at->request, call->resp, call->reply);
+    lock_call.time_ms = lane.time_ms;
+    lock_call.term = lane.at->term;
+    lock_table_apply(lane.locks, &request, &lock_call);
     return STATUS_OK;
 }
 
@@ -154,11 +191,11 @@ static void on_expected(void *ctx, uint64_t number)
 
 void shard_locks_expect(struct shard *s, struct bytes encoded, uint64_t proposal)
 {
-    if (shard_lock_counts(s).waiters > 0) {
+    if (lock_table_counts(shard_newest_locks(s)).waiters > 0) {
         struct shard_command c;
         shard_decode(s, encoded, &c);
         struct lock_request request = request_in(s);
-        lock_table_expect(s->state.locks, &request, proposal, on_expected, s);
+        lock_table_expect(shard_newest_locks(s), &request, proposal, on_expected, s);
     }
 }
 
@@ -181,7 +218,16 @@ static uint64_t lengthen(struct shard *s, const struct lock_stub *stub, uint32_t
     return proposal;
 }
 
-uint64_t shard_locks_read(struct shard *s, const struct entry_command *c, struct buf *reply)
+bool shard_locks_may_pass(const struct shard *s, const struct shard_request *r)
+{
+    return shard_leads_leases(s) &&
+           (request_in(s).verb == LOCK_RENEW || r->read.locking <= shard_coordinated_proposal(s));
+}
+
+uint64_t shard_locks_read(struct shard *s,
+                          const struct entry_command *c,
+                          bool is_behind,
+                          struct buf *reply)
 {
     struct lock_stub stub;
     struct lock_request request = request_in(s);
@@ -195,7 +241,8 @@ uint64_t shard_locks_read(struct shard *s, const struct entry_command *c, struct
     }
     struct lock_call call = call_of(s, &c->request, c->resp, reply);
     call.time_ms = shard_now_ms(s);
-    switch (lock_table_read(s->state.locks, &request, &call, &stub)) {
+    call.is_behind = is_behind;
+    switch (lock_table_read(shard_newest_locks(s), &request, &call, &stub)) {
     case LOCK_IS_ANSWERED:
         shard_watch_leases(s);
         return 0;
@@ -204,7 +251,7 @@ uint64_t shard_locks_read(struct shard *s, const struct entry_command *c, struct
     case LOCK_AWAITS_END:
         reached("shard: a keepalive meets the END of its lease");
         /* An END in the lock queue has no proposal yet, so the read looks again after the next. */
-        return s->proposals.last > s->proposals.applied ? s->proposals.last : s->proposals.last + 1;
+        return shard_coordinated_proposal(s) + 1;
     }
     unreachable("every reading means something");
 }

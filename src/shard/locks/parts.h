@@ -8,6 +8,7 @@
 struct lease_watch {
     struct shard_timer timer;
     struct list endings; /* the ENDs that wait in the lock queue */
+    uint64_t inherited;  /* the last entry that this leader had when it was elected */
     uint64_t stood_us;   /* So long has the clock of the leases stood still. */
     uint64_t due_us;     /* when the timer should fire. Invariant: 0 unless it runs. */
     /* These describe the last tick. */

@@ -37,6 +37,7 @@ struct reads {
     uint32_t line_count;                     /* Invariant: the total length of `lines`. */
     uint64_t reply_bytes;                    /* in this turn */
     uint64_t work;                           /* in this turn */
+    uint64_t spare_work; /* what reads of locks and znodes have done beyond those two */
     uint64_t seed;
     struct read_copies copies;
     struct command_gaps gaps; /* scratch for the running read */

@@ -16,6 +16,9 @@
 #include "protocol/resp_writer.h"
 #include "shard/reads/parts.h"
 
+/* The reserve of a turn has this much work, in which each byte of a reply counts once more. */
+#define SPARE_WORK (WORK_STEP / 4u)
+
 /*
  * A line holds reads with the same order token that have reached their read index. The first waits
  * for a worker or an expiry, and the others wait for the first.
@@ -239,17 +242,21 @@ static enum read_step wait_for_expiry(struct shard *s, struct shard_request *r)
 }
 
 /* A keepalive waits for the END of its lease, and a look for its grant, as a read for an expiry. */
-static enum read_step read_named_locks(struct shard *s,
-                                       struct shard_request *r,
-                                       const struct entry_command *c)
+bool shard_read_locks(struct shard *s,
+                      struct shard_request *r,
+                      const struct shard_command *c,
+                      bool is_behind)
 {
     size_t reply_before = r->reply->size;
-    r->read.proposal = shard_locks_read(s, c, r->reply);
+    if (shard_shuts_out_lock_read(s, c, r->reply)) {
+        return true;
+    }
+    r->read.proposal = shard_locks_read(s, &c->head, is_behind, r->reply);
     s->reads->reply_bytes += r->reply->size - reply_before;
     if (r->read.proposal != 0 && shard_is_out_of_space(s)) {
-        return refuse_due(r);
+        return refuse_due(r) == READ_IS_ANSWERED;
     }
-    return r->read.proposal != 0 ? READ_WAITS_FOR_EXPIRY : READ_IS_ANSWERED;
+    return r->read.proposal == 0;
 }
 
 /* Locks and values are checked at the same instant, at or after the read index (READ-4). */
@@ -261,8 +268,7 @@ static enum read_step run_read(struct shard *s, struct shard_request *r)
         return READ_IS_QUEUED;
     }
     if (c.command->id == COMMAND_ID_LOCKREAD) {
-        bool is_shut_out = shard_shuts_out_lock_read(s, &c, r->reply);
-        return is_shut_out ? READ_IS_ANSWERED : read_named_locks(s, r, &c.head);
+        return shard_read_locks(s, r, &c, false) ? READ_IS_ANSWERED : READ_WAITS_FOR_EXPIRY;
     }
     enum read_step step = shard_try_read(s, r, &c, env_time_ms(s->env));
     if (step != READ_NEEDS_LEADER) {
@@ -276,6 +282,19 @@ static enum read_step run_read(struct shard *s, struct shard_request *r)
         return READ_IS_QUEUED;
     }
     return wait_for_expiry(s, r);
+}
+
+/* Reads of keys may use up every turn, so those of locks and znodes have a reserve. */
+static enum read_step run_on_reserve(struct shard *s, struct shard_request *r)
+{
+    struct reads *all = s->reads;
+    if (!r->read.coordinates || all->spare_work > SPARE_WORK) {
+        return READ_IS_FULL;
+    }
+    uint64_t before = all->work + all->reply_bytes;
+    enum read_step step = run_read(s, r);
+    all->spare_work += all->work + all->reply_bytes - before;
+    return step;
 }
 
 /* Advances a read that has reached its read index and is not behind another read in a line. */
@@ -297,11 +316,14 @@ static enum read_step answer_read(struct shard *s, struct shard_request *r)
     if (shard_read_is_busy(r)) {
         return READ_WAITS_FOR_WORKER;
     }
+    if (r->read.coordinates && s->runahead != NULL) {
+        return READ_IS_FULL; /* It comes again at the head of a run (AHEAD-4). */
+    }
     /* Without space it runs again, and is refused if it cannot do without that proposal. */
     if (r->read.proposal > s->proposals.applied && !shard_is_out_of_space(s)) {
         return READ_WAITS_FOR_EXPIRY;
     }
-    return shard_is_turn_full(s) ? READ_IS_FULL : run_read(s, r);
+    return shard_is_turn_full(s) ? run_on_reserve(s, r) : run_read(s, r);
 }
 
 /*
@@ -553,9 +575,53 @@ void shard_lower_read_indexes(struct shard *s)
     shard_run_reads(s);
 }
 
+/* Returns true if the runahead has taken a read that would be the last in the queue. */
+static bool goes_ahead(struct shard *s, struct shard_request *r)
+{
+    const struct list *queue = &s->reads->queue;
+    uint64_t token = r->order_token;
+    bool follows =
+        token != 0 && !list_is_empty(queue) && request_of(queue->prev)->order_token == token;
+    return runahead_take_read(s,
+                              r,
+                              !follows && find_line(s, token) == NULL &&
+                                  !lock_queue_has_order_token(s, token));
+}
+
+void shard_offer_reads(struct shard *s)
+{
+    struct list waiting;
+    list_each_safe(link, &s->reads->lines[READ_WAITS_FOR_EXPIRY]) {
+        if (request_of(line_of(link)->reads.next)->read.coordinates) {
+            run_line(s, line_of(link));
+        }
+    }
+    list_take_all(&waiting, &s->reads->queue);
+    list_drain(link, &waiting) {
+        if (!goes_ahead(s, request_of(link))) {
+            list_append(&s->reads->queue, link);
+        }
+    }
+}
+
+void shard_return_reads(struct shard *s, struct list *reads)
+{
+    struct list *at = s->reads->queue.next;
+    uint64_t index_max = replica_read_index(s->replica);
+    list_drain(link, reads) {
+        struct shard_read *read = &request_of(link)->read;
+        read->index = MIN(read->index, index_max);
+        while (at != &s->reads->queue && request_of(at)->read.index <= read->index) {
+            at = at->next;
+        }
+        list_insert_before(at, link);
+    }
+}
+
 void shard_submit_read(struct shard *s, struct shard_request *r, const struct shard_command *c)
 {
     r->changed_at = VERSION_UNKNOWN;
+    r->read.coordinates = role_of(c->command) == ROLE_COORDINATION;
     if (r->freshness.is_fresh) {
         shard_follow_stale(s, r);
         return;
@@ -571,6 +637,11 @@ void shard_submit_read(struct shard *s, struct shard_request *r, const struct sh
         return;
     }
     r->read.clock_ms = shard_now_ms(s);
+    r->read.locking = s->proposals.locking;
+    s->coordinates |= r->read.coordinates;
+    if (s->runahead != NULL && goes_ahead(s, r)) {
+        return;
+    }
     bool is_next = list_is_empty(&s->reads->queue) && is_at_read_point(s, r);
     struct read_line *line = is_next ? find_line(s, r->order_token) : NULL;
     if (is_next && line == NULL) {
@@ -600,6 +671,7 @@ void shard_end_turn(struct shard *s)
 {
     s->reads->reply_bytes = 0;
     s->reads->work = 0;
+    s->reads->spare_work = 0;
     if (s->options.turn == NULL) {
         shard_turn_end(s->turn);
     }
@@ -630,6 +702,7 @@ void shard_refuse_reads(struct shard *s)
     }
     ensure(s->reads->line_count == 0);
     shard_refuse_each(&s->reads->queue);
+    runahead_refuse_reads(s);
 }
 
 void shard_reads_deinit(struct shard *s)

@@ -26,6 +26,14 @@ void shard_refuse_each(struct list *reads);
 void shard_refuse_reads(struct shard *s);
 /* The seed of a read only has to differ from those of other reads. */
 uint64_t shard_read_seed(struct shard *s);
+/* Runs the LOCKREAD in s->args. Returns false if it must run again after r->read.proposal. */
+bool shard_read_locks(struct shard *s,
+                      struct shard_request *r,
+                      const struct shard_command *c,
+                      bool is_behind);
+/* These give the runahead its reads when it begins, and take them back when it ends. */
+void shard_offer_reads(struct shard *s);
+void shard_return_reads(struct shard *s, struct list *reads);
 /* Moves reads to the front of the queue, because they arrived before the others. */
 void shard_requeue_reads(struct shard *s, struct list *reads);
 

@@ -25,7 +25,7 @@ void script_keys_follow_writes(struct shard *s)
     if (q->flights == NULL) {
         q->flights = mem_alloc_zero(FLIGHTS * sizeof q->flights[0]);
     }
-    q->followed_until = s->proposals.last + FOLLOWED_PROPOSALS;
+    q->followed_until = s->proposals.last + FOLLOWED_PROPOSALS * PROPOSAL_STRIDE;
 }
 
 struct noting {

@@ -136,6 +136,12 @@ static bool is_over(const struct shard *s)
     return state != TXN_STATE_NONE && state != TXN_STATE_YES;
 }
 
+/* Behind such a backlog its vote would fail, and would keep the tree locked until then. */
+static bool would_lapse(const struct shard *s)
+{
+    return s->cut->id.sequence > 0 && shard_backlog_ms(s) > s->cut->hold_ms;
+}
+
 void cut_hold_update(struct shard *s)
 {
     struct cut_hold *h = s->cut;
@@ -152,7 +158,7 @@ void cut_hold_update(struct shard *s)
         h->id = id;
         h->phase = CUT_LOCKS;
         release(s);
-    } else if (h->phase == CUT_WAITS && !s->lock_queue->is_inheriting &&
+    } else if (h->phase == CUT_WAITS && !s->lock_queue->is_inheriting && !would_lapse(s) &&
                (!participant_has_pieces(s->state.participant) ||
                 are_all_stranded(s, &h->lost, true))) {
         enter(s, CUT_DRAINS, h->hold_ms);

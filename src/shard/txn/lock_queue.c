@@ -452,6 +452,14 @@ static bool sequenced_must_wait(struct shard *s, const struct txn_work *work)
     return o.is_met || drain_delays(s, work);
 }
 
+/* The runahead has seen all inherited votes, and so knows which of them concern locks and znodes.
+ */
+static bool passes_inherited(struct shard *s, const struct shard_command *c)
+{
+    return role_of(c->command) == ROLE_COORDINATION && shard_leads_leases(s) &&
+           runahead_finds_free(s, c);
+}
+
 static bool must_wait(struct shard *s, const struct shard_request *r, const struct shard_command *c)
 {
     struct lock_queue *h = s->lock_queue;
@@ -459,7 +467,7 @@ static bool must_wait(struct shard *s, const struct shard_request *r, const stru
     if (!may_wait(s, c->command)) {
         return false;
     }
-    if (h->is_inheriting ||
+    if ((h->is_inheriting && !passes_inherited(s, c)) ||
         (r->order_token != 0 && omap_has(&h->names, order_token_name(h, r->order_token)))) {
         return true;
     }

@@ -782,6 +782,9 @@ bool shard_txn_blocks(struct shard *s, const struct shard_command *c)
         c->command->id == COMMAND_ID_EXPIRE_DUE) {
         return false;
     }
+    if (c->command->argument == ARGUMENT_LOCKS) {
+        return !shard_locks_each_name(s->state.locks, s->args.list[1], key_is_free, s);
+    }
     uint32_t databases = shard_any_database(shard_databases(s, c));
     return shard_has_locks_in(s, databases) || !shard_each_key(s, c, key_is_free, s);
 }

@@ -91,9 +91,14 @@ static void begin_deletions(struct shard *s)
 }
 
 /* No group counts faster for long, so whatever was counted at an earlier time is lower. */
+uint64_t shard_counter_floor(uint64_t time_ms)
+{
+    return MIN(time_ms, COUNTED_MS_MAX) * VERSIONS_PER_MS;
+}
+
 uint64_t shard_counter_at(const struct shard *s, uint64_t time_ms)
 {
-    uint64_t least = MIN(time_ms, COUNTED_MS_MAX) * VERSIONS_PER_MS;
+    uint64_t least = shard_counter_floor(time_ms);
     return MAX(s->state.operations, least);
 }
 
@@ -128,6 +133,7 @@ enum status shard_level_apply(struct shard *s, const struct command_call *call)
         s->state.operations = shard_counter_at(s, s->state.time_ms);
     }
     s->state.level = level;
+    shard_locks_connect(s, call->view);
     /* A replica that resumes the entry after this command does so too. */
     shard_count_from_stamp(s);
     return STATUS_OK;

@@ -97,6 +97,7 @@ enum status shard_recovery_apply(struct shard *s, const struct command_call *cal
     struct loading_state *load = &s->state.load;
     (void)decode(call->args[1], &order);
     raise_counter(s, order.token_floor);
+    shard_align_lane(s);
     if (s->options.group != 0 &&
         order.lock_delay_ms > loading_lock_delay_ms(load, s->progress.stamp_ms)) {
         load->locks_from_ms = s->progress.stamp_ms + order.lock_delay_ms;

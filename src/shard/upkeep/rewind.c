@@ -71,4 +71,7 @@ void shard_take_stamp(struct shard *s, const struct entry_header *header)
         s->state.time_ms = header->stamp_ms;
     }
     shard_advance_time(s, header->stamp_ms);
+    if (s->state.level >= LEVEL_LEASE_PRIORITY) {
+        lane_clock_advance(&s->state.lane, header, s->progress.commands);
+    }
 }

@@ -168,7 +168,7 @@ static void divide(struct birth *b, const struct split_order *order)
     struct group_state *parent = &b->parent->state;
     struct group_state *child = &b->state;
     struct lock_table_options locks = {
-        .operations = &parent->operations,
+        .operations = shard_lane(b->parent, &b->parent->apply.view.base).counter,
         .hash_seed = b->parent->options.hash_seed,
         .put_row = put_lease,
         .owner = b,
@@ -190,7 +190,9 @@ static void divide(struct birth *b, const struct split_order *order)
     child->is_new = parent->is_new;
     child->level = parent->level;
     child->time_ms = parent->time_ms;
+    shard_align_lane(b->parent);
     child->operations = parent->operations;
+    child->lane = parent->lane;
     child->range = (struct slot_range){order->border, parent->range.end};
     parent->range.end = order->border;
     parent->range_version++;

@@ -77,6 +77,8 @@ bool shard_awaits_level(const struct shard *s);
 void shard_count_from_stamp(struct shard *s);
 /* Returns what an entry with this time would raise it to. */
 uint64_t shard_counter_at(const struct shard *s, uint64_t time_ms);
+/* Returns the least value of any counter at that time. */
+uint64_t shard_counter_floor(uint64_t time_ms);
 /* Validates the argument of LEVEL. Returns CORRUPT if invalid, UNSUPPORTED if too high. */
 MUST_CHECK enum status shard_level_validate(const struct shard *s, struct bytes argument);
 /* Gives the state and its views another deletions table. The caller has freed the old one. */

@@ -1,6 +1,10 @@
 /* This file gathers writes into entries, proposes them, and keeps them until they are applied. */
+#include "base/level.h"
 #include "base/mem.h"
 #include "shard/txn/internal.h"
+
+/* No write is urgent that is larger than this, or that finds four times as much waiting to pass. */
+#define URGENT_BYTES_MAX (64u * KIB)
 
 static struct proposal *proposal_of(struct list *link)
 {
@@ -38,34 +42,130 @@ void shard_proposals_deinit(struct shard *s)
 
 /* ---- gathering ------------------------------------------------------------------------------- */
 
-static struct proposal *start_proposal(struct shard *s)
+static struct proposal *insert_proposal(struct shard *s, struct list *before, uint64_t number)
 {
     struct proposal *p = mem_alloc_zero(sizeof *p);
-    p->number = ++s->proposals.last;
+    p->number = number;
     p->since_us = env_now_us(s->env);
     buf_init(&p->bytes, SHARD_ENTRY_BYTES_MAX);
     entry_start(&p->bytes);
     list_init(&p->writes);
-    list_append(&s->proposals.gathered, &p->link);
+    list_insert_before(before, &p->link);
     return p;
+}
+
+static struct proposal *start_proposal(struct shard *s)
+{
+    s->proposals.last += PROPOSAL_STRIDE;
+    return insert_proposal(s, &s->proposals.gathered, s->proposals.last);
+}
+
+static bool is_full(const struct proposal *p, size_t size)
+{
+    return p->bytes.size + size > LIMIT_ENTRY_BYTES || p->count + p->arg_count >= SHARD_ENTRY_WORDS;
 }
 
 /* Returns the proposal for a command of `size` bytes that may write rows_bytes beyond that. */
 static struct proposal *filling(struct shard *s, size_t size, uint64_t rows_bytes)
 {
     struct proposal *p = proposal_of(s->proposals.gathered.prev);
-    if (list_is_empty(&s->proposals.gathered) || p->memory != NULL || p->is_closed) {
+    if (list_is_empty(&s->proposals.gathered) || p->memory != NULL || p->is_closed ||
+        (p->is_urgent && s->proposals.is_stuck)) {
         return start_proposal(s);
     }
     if (rows_bytes > 0 && p->rows_bytes + rows_bytes > LIMIT_ENTRY_ROWS_BYTES) {
         reached("shard: entry full of large rows");
         return start_proposal(s);
     }
-    if (p->bytes.size + size > LIMIT_ENTRY_BYTES || p->count + p->arg_count >= SHARD_ENTRY_WORDS) {
+    if (is_full(p, size)) {
         reached("shard: entry full within a turn");
         return start_proposal(s);
     }
     return p;
+}
+
+static bool allows_passing(const struct shard *s)
+{
+    return s->state.level >= LEVEL_LEASE_PRIORITY && s->raise.proposal <= s->proposals.applied;
+}
+
+/* But for continuations, the requests of one order token arrive together. */
+void shard_judge_urgency(struct shard *s, struct shard_request *r, const struct command *command)
+{
+    struct proposals *all = &s->proposals;
+    r->write.is_urgent = false;
+    if (role_of(command) == ROLE_COORDINATION) {
+        const struct proposal *first = proposal_of(all->gathered.next);
+        bool is_crowded = !r->write.is_own && !list_is_empty(&all->gathered) && first->is_urgent &&
+                          first->others == first->count &&
+                          is_full(first, LIMIT_ENTRY_BYTES - 4 * URGENT_BYTES_MAX);
+        bool follows =
+            r->is_continuation || (r->order_token != 0 && r->order_token == all->slow_token);
+        r->write.is_urgent = !follows && !is_crowded && r->bytes.size <= URGENT_BYTES_MAX &&
+                             r->memory == NULL && allows_passing(s);
+        s->coordinates = true;
+    }
+    all->slow_token = r->write.is_urgent ? all->slow_token : r->order_token;
+}
+
+/*
+ * Returns the proposal for an urgent command, which lies behind all urgent ones. While entries
+ * leave at once it shares the first with the data, so that a mixed load needs no further entry.
+ */
+static struct proposal *passing(struct shard *s, size_t size)
+{
+    struct proposals *all = &s->proposals;
+    struct proposal *p = NULL;
+    uint64_t number = MAX(all->sent, all->applied) + 1;
+    struct list *at = all->gathered.next;
+    if (at == &all->gathered || !proposal_of(at)->is_urgent) {
+        all->is_stuck = !replica_has_room(s->replica, all->gathered_bytes + size);
+    }
+    for (; at != &all->gathered; at = at->next) {
+        struct proposal *next = proposal_of(at);
+        bool shares = p == NULL && !all->is_stuck && !next->has_barrier && next->memory == NULL;
+        if (!next->is_urgent && !shares && next->number > number) {
+            break;
+        }
+        p = next;
+        p->is_urgent = true;
+        number = p->number + 1;
+    }
+    if (p != NULL && p->memory == NULL && !p->is_closed && !is_full(p, size)) {
+        return p;
+    }
+    if (at != &all->gathered) {
+        reached("shard: a coordination command passes entries that wait");
+    }
+    p = at != &all->gathered ? insert_proposal(s, at, number) : start_proposal(s);
+    p->is_urgent = true;
+    return p;
+}
+
+static bool guards_barriers(const struct shard *s)
+{
+    return lock_table_rows(shard_newest_locks(s)) > 0;
+}
+
+/* Works like filling for a command whose role is not ROLE_DATA. No data precedes a barrier. */
+static struct proposal *placing(struct shard *s,
+                                const struct command *command,
+                                size_t size,
+                                bool is_urgent)
+{
+    struct proposal *p = is_urgent ? passing(s, size) : filling(s, size, 0);
+    bool is_barrier = role_of(command) == ROLE_BARRIER && guards_barriers(s);
+    return is_barrier && (p->is_urgent || p->others < p->count) ? start_proposal(s) : p;
+}
+
+static void note_role(struct shard *s, struct proposal *p, const struct command *command)
+{
+    p->others++;
+    p->has_locks = p->has_locks || command->argument != ARGUMENT_ZNODES;
+    if (role_of(command) == ROLE_BARRIER && guards_barriers(s)) {
+        p->has_barrier = true;
+        s->proposals.barrier = p->number;
+    }
 }
 
 /*
@@ -91,7 +191,14 @@ void shard_gather_write(struct shard *s, struct shard_request *r, const struct s
 {
     uint64_t rows_bytes = shard_rows_bytes(s, c->command, r->bytes);
     bool is_shared = becomes_entry(r);
-    struct proposal *p = is_shared ? start_proposal(s) : filling(s, r->bytes.size, rows_bytes);
+    struct proposal *p = NULL;
+    if (role_of(c->command) == ROLE_DATA) {
+        p = is_shared ? start_proposal(s) : filling(s, r->bytes.size, rows_bytes);
+    } else {
+        p = is_shared ? start_proposal(s)
+                      : placing(s, c->command, r->bytes.size, r->write.is_urgent);
+        note_role(s, p, c->command);
+    }
     p->rows_bytes += rows_bytes;
     bool must_yield = c->command->id == COMMAND_ID_TXNPREPARE && !lock_queue_expect(s, p, c);
     /* The flag that is set below must not reach the sender's bytes. */
@@ -134,7 +241,14 @@ static struct proposal *append_command(struct shard *s,
                                        uint64_t rows_bytes)
 {
     size_t size = entry_command_size(args, c->arg_count);
-    struct proposal *p = filling(s, size, rows_bytes);
+    const struct command *command = command_by_id(c->id);
+    struct proposal *p = NULL;
+    if (role_of(command) == ROLE_DATA) {
+        p = filling(s, size, rows_bytes);
+    } else {
+        p = placing(s, command, size, role_of(command) == ROLE_COORDINATION && allows_passing(s));
+        note_role(s, p, command);
+    }
     entry_append(&p->bytes, c, args);
     p->count++;
     p->arg_count += c->arg_count;
@@ -255,11 +369,32 @@ static bool propose(struct shard *s, struct proposal *p, bool rewinds)
     stat_stage_add(&s->stats->stage_queue, now_us - p->since_us);
     s->stats->entries_proposed++;
     p->since_us = now_us;
+    s->proposals.sent = p->number;
+    s->proposals.data = p->others < p->count ? p->number : s->proposals.data;
+    s->proposals.locking = p->has_locks ? p->number : s->proposals.locking;
     s->proposals.gathered_bytes -= size - ENTRY_HEADER_BYTES;
     forget_bytes(p);
     list_remove(&p->link);
     list_append(&s->proposals.proposed, &p->link);
     return true;
+}
+
+/* One urgent entry at a time may exceed the window, so a flood of them is still bounded. */
+static bool may_propose(struct shard *s, const struct proposal *p)
+{
+    struct proposals *all = &s->proposals;
+    if (p->has_barrier && all->data > all->applied) {
+        reached("shard: a barrier waits for the data before it");
+        all->is_stuck = true;
+        return false;
+    }
+    all->is_stuck = !replica_has_room(s->replica, size_of(p));
+    if (all->is_stuck && p->is_urgent && all->spare <= shard_coordinated_proposal(s) &&
+        replica_has_spare_room(s->replica, size_of(p))) {
+        all->spare = p->number;
+        return true;
+    }
+    return !all->is_stuck;
 }
 
 bool shard_propose(struct shard *s)
@@ -270,7 +405,7 @@ bool shard_propose(struct shard *s)
     }
     while (!list_is_empty(&s->proposals.gathered)) {
         struct proposal *p = proposal_of(s->proposals.gathered.next);
-        if (!replica_has_room(s->replica, size_of(p))) {
+        if (!may_propose(s, p)) {
             reached("shard: entry waits for the window");
             return true;
         }
@@ -297,6 +432,16 @@ struct proposal *shard_find_proposal(struct shard *s, uint64_t index)
     struct proposal *p = container_of(s->proposals.proposed.next, struct proposal, link);
     ensure(p->index >= index);
     return p->index == index ? p : NULL;
+}
+
+struct proposal *shard_find_later_proposal(struct shard *s, uint64_t index)
+{
+    struct list *all = &s->proposals.proposed;
+    struct list *at = all->prev;
+    while (at != all && proposal_of(at)->index > index) {
+        at = at->prev;
+    }
+    return at != all && proposal_of(at)->index == index ? proposal_of(at) : NULL;
 }
 
 void shard_finish_proposal(struct shard *s, struct proposal *p)

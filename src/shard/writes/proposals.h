@@ -4,10 +4,13 @@
 
 #include "shard/shard_keys.h"
 
+/* Proposals are numbered in such steps, which leaves numbers for those that pass others. */
+#define PROPOSAL_STRIDE (UINT64_C(1) << 20)
+
 /* A proposal is a log entry that is being filled, is full, or is proposed but not yet applied. */
 struct proposal {
     struct list link;    /* in proposals.gathered or proposals.proposed */
-    uint64_t number;     /* increases with each proposal of this shard */
+    uint64_t number;     /* increases in the order of the log */
     uint64_t index;      /* log index, once proposed */
     uint32_t count;      /* number of commands */
     uint32_t arg_count;  /* of all commands */
@@ -28,6 +31,11 @@ struct proposal {
     uint64_t leaving;
     uint64_t guessed; /* They take so much more of the window, to be safe. */
     bool is_closed;   /* It takes no further command. */
+    /* These keep coordination commands from waiting for data (AHEAD-6, AHEAD-7). */
+    bool is_urgent; /* Invariant: so are all gathered proposals before it. */
+    bool has_barrier;
+    bool has_locks;  /* It may change named locks. */
+    uint32_t others; /* commands whose role is not ROLE_DATA */
 };
 
 struct proposals {
@@ -36,10 +44,21 @@ struct proposals {
     uint64_t gathered_bytes; /* Invariant: the size of the commands in `gathered`. */
     uint64_t last;           /* the highest number given out */
     uint64_t applied;        /* All up to this one are applied or lost. Invariant: <= last. */
+    uint64_t barrier;        /* the last with has_barrier */
+    /* These are the last that were proposed: at all, with data, with has_locks, and beyond the
+     * window. */
+    uint64_t sent;
+    uint64_t data;
+    uint64_t locking;
+    uint64_t spare;
+    uint64_t slow_token; /* the order token of the last write that was not urgent */
+    bool is_stuck;       /* The last attempt to propose has found no room. */
 };
 
 void shard_proposals_init(struct shard *s);
 void shard_proposals_deinit(struct shard *s);
+/* Sets r->write.is_urgent. Call it for each write as it arrives. */
+void shard_judge_urgency(struct shard *s, struct shard_request *r, const struct command *command);
 /* Adds a write that need not wait to the next entry. A PREPARE must be decoded in s->args. */
 void shard_gather_write(struct shard *s, struct shard_request *r, const struct shard_command *c);
 /* Gathers DENY in the place of the write. */
@@ -65,6 +84,8 @@ MUST_CHECK bool shard_propose(struct shard *s);
 void shard_proposals_lose(struct shard *s);
 /* Finds our proposal for this index. Returns NULL if the entry is from another leadership. */
 struct proposal *shard_find_proposal(struct shard *s, uint64_t index);
+/* Does the same for an entry that is not the next to be applied. */
+struct proposal *shard_find_later_proposal(struct shard *s, uint64_t index);
 void shard_finish_proposal(struct shard *s, struct proposal *p);
 void shard_proposals_check(const struct shard *s);
 

@@ -5,6 +5,8 @@
  *
  * A session is a lease, and a member of the *roster*, a set beside the tree. A backup has only the
  * latter, by which a restored cluster finds the ephemerals that nobody owns any more.
+ *
+ * An order may run ahead of apply, so it takes leases, counter and time from its lane (AHEAD-1).
  */
 #include "base/endian.h"
 #include "keyspace/set.h"
@@ -21,6 +23,7 @@ _Static_assert(ZK_SECRET_BYTES == ZK_LEASE_SECRET_BYTES, "a lease holds the secr
 /* This is one run of an order. Functions that take it return false for NOT_CACHED. */
 struct run {
     struct shard *shard;
+    struct lane lane;
     struct zk_order order;
     struct znode_call call;
     struct tree roster; /* open only for the verbs that use it */
@@ -81,12 +84,19 @@ static bool first_of_roster(struct run *r, uint64_t *out_id)
 /* No session begins while there are orphans, so either all members are, or none (ZK-8). */
 static uint64_t count_orphans(const struct run *r)
 {
-    return shard_lock_counts(r->shard).zk_sessions == 0 ? r->roster.count : 0;
+    return lock_table_counts(r->lane.locks).zk_sessions == 0 ? r->roster.count : 0;
 }
 
 /* ---- changes --------------------------------------------------------------------------------- */
 
-static void on_changed(void *shard, const struct znode_event *event)
+static void report(const struct run *r, const struct znode_change *change)
+{
+    if (!r->lane.is_repeat) {
+        shard_changes_znode_at(r->shard, r->lane.at->index, change);
+    }
+}
+
+static void on_changed(void *run, const struct znode_event *event)
 {
     struct znode_change change = {
         .type = (enum znode_change_type)event->event,
@@ -94,7 +104,7 @@ static void on_changed(void *shard, const struct znode_event *event)
         .path = event->path,
         .acl = event->acl,
     };
-    shard_changes_znode(shard, &change);
+    report(run, &change);
 }
 
 static void tell_of_session(struct run *r, const struct zk_lease *session)
@@ -105,20 +115,19 @@ static void tell_of_session(struct run *r, const struct zk_lease *session)
         .session = session->id,
         .version = session->version,
     };
-    shard_changes_znode(r->shard, &change);
+    report(r, &change);
 }
 
 /* ---- beginning a session --------------------------------------------------------------------- */
 
 static void store_session(struct run *r, const struct zk_lease *session)
 {
-    zk_lease_put(r->shard->state.locks, session, shard_lease_clock_us(r->shard));
+    zk_lease_put(r->lane.locks, session, shard_lease_clock_us(r->shard));
 }
 
 static bool find_live(const struct run *r, struct zk_lease *out_session)
 {
-    return zk_lease_find(r->shard->state.locks, r->order.session, out_session) &&
-           out_session->version != 0;
+    return zk_lease_find(r->lane.locks, r->order.session, out_session) && out_session->version != 0;
 }
 
 /* The next zxid is above both of these, so a client from before a restore may come (ZK-5). */
@@ -126,14 +135,13 @@ static bool is_client_ahead(const struct run *r)
 {
     uint64_t seen = r->order.number;
     const struct znode_summary *tree = &r->call.summary;
-    return seen <= INT64_MAX && seen > tree->zxid &&
-           seen > r->shard->state.operations + tree->offset;
+    return seen <= INT64_MAX && seen > tree->zxid && seen > *r->lane.counter + tree->offset;
 }
 
 /* The new version voids the writes of earlier connections, and an EXPIRE under way (ZK-6). */
 static void grant(struct run *r, struct zk_lease *session)
 {
-    session->version = ++r->shard->state.operations;
+    session->version = ++*r->lane.counter;
     session->writes = 0;
     /* This may be a late handshake, while the client trusts in the timeout of another. */
     session->ttl_ms = MAX(session->ttl_ms, r->order.timeout_ms);
@@ -145,10 +153,10 @@ static void grant(struct run *r, struct zk_lease *session)
 static bool open_session(struct run *r)
 {
     struct shard *s = r->shard;
-    struct zk_lease session = {.id = s->state.operations + 1};
+    struct zk_lease session = {.id = *r->lane.counter + 1};
     /* Clients of a restored cluster's original may still trust their ephemerals (LOAD-7). */
     if (count_orphans(r) > 0 || s->state.load.locks_from_ms != 0 || r->call.summary.import != 0 ||
-        !zk_lease_has_room(s->state.locks)) {
+        !zk_lease_has_room(r->lane.locks)) {
         return refuse(r, ZK_VERDICT_BUSY);
     }
     if (is_client_ahead(r)) {
@@ -269,7 +277,7 @@ static bool end_session(struct run *r, struct zk_lease *session)
     if (r->call.is_unfinished) {
         store_session(r, session);
     } else {
-        zk_lease_remove(r->shard->state.locks, session->id);
+        zk_lease_remove(r->lane.locks, session->id);
     }
     tell_of_session(r, session);
     return true;
@@ -287,16 +295,16 @@ static bool expire(struct run *r)
 {
     struct shard *s = r->shard;
     struct zk_lease session;
-    if (!zk_lease_find(s->state.locks, r->order.session, &session)) {
+    if (!zk_lease_find(r->lane.locks, r->order.session, &session)) {
         return refuse(r, ZK_VERDICT_EXPIRED);
     }
-    if (r->order.number != s->progress.term || r->order.version != session.version) {
+    if (r->order.number != r->lane.at->term || r->order.version != session.version) {
         r->answer.verdict = ZK_VERDICT_MOVED;
     } else if (!end_session(r, &session)) {
         return false;
     }
-    if (r->order.number == lock_table_term(s->state.locks)) {
-        lock_table_put_off(s->state.locks, session.id, shard_lease_clock_us(s));
+    if (r->order.number == lock_table_term(r->lane.locks)) {
+        lock_table_put_off(r->lane.locks, session.id, shard_lease_clock_us(s));
     }
     return true;
 }
@@ -313,7 +321,9 @@ static bool sweep(struct run *r)
     } else if (expiry_has_come(r->call.summary.due_ms, r->call.now_ms) && !znode_sweep(&r->call)) {
         return false;
     }
-    sweeper_inform(r->shard, &r->call.summary, orphans);
+    if (!r->lane.is_ahead) {
+        sweeper_inform(r->shard, &r->call.summary, orphans);
+    }
     return true;
 }
 
@@ -397,19 +407,19 @@ static void conclude(struct run *r, struct buf *reply)
     r->answer.zxid = r->call.summary.zxid;
     zk_answer_append(reply, &r->answer);
     if (r->call.has_new_zxid) {
-        shard_changes_znode(s, &(struct znode_change){ZNODE_CHANGE_END, .zxid = r->answer.zxid});
+        report(r, &(struct znode_change){ZNODE_CHANGE_END, .zxid = r->answer.zxid});
     }
-    if (r->call.has_new_zxid && r->order.verb != ZK_VERB_SWEEP) {
+    if (r->call.has_new_zxid && r->order.verb != ZK_VERB_SWEEP && !r->lane.is_ahead) {
         sweeper_inform(s, &r->call.summary, 0);
     }
     if (s->options.zk_applied != NULL && r->order.verb != ZK_VERB_READ) {
-        s->options.zk_applied(s->env, s->progress.index, r->call.now_ms, &r->order, &r->answer);
+        s->options.zk_applied(s->env, r->lane.at->index, r->call.now_ms, &r->order, &r->answer);
     }
 }
 
 enum status shard_znodes_run(struct shard *s, const struct command_call *call)
 {
-    struct run r = {.shard = s};
+    struct run r = {.shard = s, .lane = shard_lane(s, call->view)};
     enum status status = zk_order_read(call->args[1], &r.order);
     ensure(status == STATUS_OK); /* shard_validate has validated it. */
     r.call = (struct znode_call){
@@ -417,11 +427,11 @@ enum status shard_znodes_run(struct shard *s, const struct command_call *call)
         .database = DATABASE_ZNODES,
         .session = r.order.session,
         .auth_ids = r.order.auth_ids,
-        .now_ms = call->now_ms,
+        .now_ms = r.lane.time_ms,
         .seed = call->seed,
-        .zxid_min = s->state.operations + 1,
+        .zxid_min = *r.lane.counter + 1,
         .changed = on_changed,
-        .ctx = s,
+        .ctx = &r,
     };
     buf_init(&r.body, BUF_UNBOUNDED);
     if (run_verb(&r)) {

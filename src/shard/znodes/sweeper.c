@@ -33,7 +33,8 @@ static void propose(struct shard *s)
 
 static void on_tick(struct shard *s)
 {
-    if (is_due(s->sweeper, shard_now_ms(s)) && may_propose(s)) {
+    uint64_t now_ms = MAX(env_time_ms(s->env), shard_lane(s, &s->apply.view.base).time_ms);
+    if (is_due(s->sweeper, now_ms) && may_propose(s)) {
         propose(s);
     }
     sweeper_watch(s);

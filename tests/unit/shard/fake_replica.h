@@ -189,6 +189,22 @@ bool replica_has_room(struct replica *r, uint64_t bytes)
     return !r->is_full;
 }
 
+bool replica_has_spare_room(const struct replica *r, uint64_t bytes)
+{
+    (void)bytes;
+    return !r->is_transferring;
+}
+
+uint64_t replica_ready_index(const struct replica *r)
+{
+    return r->apply_to;
+}
+
+struct bytes replica_ready_command(const struct replica *r, uint64_t index)
+{
+    return buf_bytes(&r->entries[index]);
+}
+
 /* Term 1, and one member since entry 1. */
 static inline struct replica_base base_at(uint64_t index)
 {

@@ -1,0 +1,318 @@
+/* Tests that locks and znodes are served while a backlog waits to be applied (AHEAD-1 to AHEAD-7).
+ */
+#include "shard/runahead/parts.h"
+#include "znodes_world.h"
+
+#define SOON_MS (RUNAHEAD_AFTER_MS + 3 * STEP_MS)
+
+static struct ask slow;
+
+static void wait_ms(uint64_t ms)
+{
+    for (uint64_t i = 0; i < ms / STEP_MS; i++) {
+        world_confirm(here);
+        pass(here, STEP_MS);
+    }
+}
+
+/* Apply stands still in front of a data command, while the entries behind it commit. */
+static void stall(void)
+{
+    here->replica.is_held = true;
+    ask(here, &slow, "SET slow 1");
+    wait_ms(SOON_MS);
+}
+
+static void catch_up(void)
+{
+    check_reply(&slow, NULL);
+    here->replica.is_full = false;
+    replica_resume(&here->replica);
+    wait_ms(SOON_MS);
+    check_reply(&slow, OK);
+    CHECK(here->shard->runahead == NULL);
+}
+
+static uint64_t begin_with_holder(void)
+{
+    begin_on(NULL, 0, LEVEL_NEWEST);
+    return take(here, "a", "me", 0).token;
+}
+
+static struct ask *soon(struct ask *a, const char *name, struct lock_request r)
+{
+    ask_lock(here, a, name, r);
+    wait_ms(SOON_MS);
+    return a;
+}
+
+static struct lock_stub renewal(uint64_t session, uint64_t version)
+{
+    struct ask a;
+    struct buf items = buf_empty(KIB);
+    lock_stub_append(&items, &(struct lock_stub){.number = session, .version = version});
+    soon(&a, NULL, (struct lock_request){LOCK_RENEW, .items = buf_bytes(&items)});
+    buf_deinit(&items);
+    return stub_of(&a);
+}
+
+static void elect_anew(void)
+{
+    world_lose(here);
+    here->replica.barrier = here->replica.index_last;
+    world_win(here);
+    check_verdict(&slow, SHARD_LOST);
+    ask(here, &slow, "SET slow 1");
+}
+
+TEST(a_lease_is_renewed_and_ends_behind_a_backlog)
+{
+    struct ask a;
+    uint64_t token = begin_with_holder();
+    stall();
+    here->replica.is_full = true;
+    for (unsigned i = 0; i < 5; i++) {
+        check_reply(soon(&a, "a", of_holder(LOCK_EXTEND, token, 0)), ":1000\r\n");
+        wait_ms(TTL_MS / 2);
+    }
+    check_reply(soon(&a, "a", wish("you", 0)), NIL);
+    wait_ms(TTL_MS / 2);
+    uint64_t next = stub_of(soon(&a, "a", wish("me", 0))).token;
+    CHECK(next > token && here->stats.locks_lost == 1);
+    check_reply(soon(&a, "a", of_holder(LOCK_EXTEND, next, 2000)), ":2000\r\n");
+    catch_up();
+    CHECK(here->stats.locks_granted == 2 && here->stats.locks_lost == 1);
+    wait_ms(2000 - 3 * SOON_MS);
+    CHECK(is_held(here, "a"));
+    wait_ms(2 * SOON_MS);
+    CHECK(!is_held(here, "a"));
+    end();
+}
+
+TEST(a_session_begins_writes_and_ends_behind_a_backlog)
+{
+    struct changes feed;
+    changes_init(&feed);
+    begin_on(NULL, 0, LEVEL_NEWEST);
+    shard_watch_znodes(here->shard, &feed);
+    stall();
+    struct zk_order c = connect_to(0);
+    check_done(creation(&c, "/e", ZK_MODE_EPHEMERAL));
+    wait_ms(TTL_MS / 2);
+    CHECK_EQ(renewal(c.session, c.version).left_ms, TTL_MS);
+    wait_ms(TTL_MS - 2 * SOON_MS);
+    CHECK_EQ(count_nodes(), 1);
+    wait_ms(2 * SOON_MS);
+    CHECK_EQ(count_nodes(), 0);
+    size_t told = feed.records.size;
+    catch_up();
+    CHECK(told > 0 && feed.records.size == told);
+    end();
+    changes_deinit(&feed);
+}
+
+TEST(a_fence_in_the_backlog_sees_the_holder_of_its_place)
+{
+    struct ask a, fence;
+    struct work k;
+    uint64_t token = begin_with_holder();
+    stall();
+    work_init(&k);
+    work_add_all(&k, with("FENCE a #", token));
+    ask_work(here, &fence, COMMAND_ID_EXEC, &k, 0);
+    check_reply(soon(&a, "a", of_holder(LOCK_RELEASE, token, 0)), ":1\r\n");
+    catch_up();
+    check_answer(&fence, TXN_STATE_COMMITTED, OK);
+    work_deinit(&k);
+    end();
+}
+
+TEST(a_new_leader_frees_only_locks_that_no_inherited_vote_fences)
+{
+    struct ask a, vote;
+    uint64_t token = begin_with_holder();
+    uint64_t other = take(here, "b", "me", 0).token;
+    stall();
+    struct work k;
+    work_init(&k);
+    k.participants[0] = ZK_GROUP;
+    work_add_all(&k, with("FENCE a #", token));
+    ask_work(here, &vote, COMMAND_ID_TXNPREPARE, &k, 1);
+    work_deinit(&k);
+    wait_ms(SOON_MS);
+    elect_anew();
+    check_verdict(&vote, SHARD_LOST);
+    check_reply(soon(&a, "b", of_holder(LOCK_RELEASE, other, 0)), ":1\r\n");
+    check_reply(soon(&a, "a", of_holder(LOCK_RELEASE, token, 0)), NULL);
+    catch_up();
+    check_order(here, COMMAND_ID_TXNCOMMIT, 1, 0, TXN_STATE_COMMITTED);
+    check_reply(&a, ":1\r\n");
+    end();
+}
+
+TEST(a_watermark_in_the_backlog_cancels_a_later_copy)
+{
+    struct ask a, b;
+    begin_on(NULL, 0, LEVEL_NEWEST);
+    struct zk_order c = connect_to(0);
+    stall();
+    struct request_id given_up = {NODE, START_NUMBER, ++here->sequence};
+    here->watermark = given_up.sequence;
+    ask(here, &b, "SET k v");
+    here->watermark = 0;
+    send_as(&a, creation(&c, "/n", ZK_MODE_PLAIN), given_up);
+    wait_ms(SOON_MS);
+    CHECK(a.is_done);
+    expect_error(here, &a, "came too late");
+    catch_up();
+    check_reply(&b, OK);
+    end();
+}
+
+TEST(an_urgent_write_passes_only_those_of_other_connections)
+{
+    struct ask a, set, release;
+    uint64_t token = begin_with_holder();
+    stall();
+    here->replica.is_full = true;
+    struct buf argument = buf_empty(KIB);
+    struct lock_request request = of_holder(LOCK_RELEASE, token, 0);
+    lock_request_append(&argument, &request);
+    lock_name_append(&argument, bytes_of_text("a"));
+    here->order_token = 5;
+    ask(here, &set, "SET k v");
+    ask_internal(here,
+                 &release,
+                 COMMAND_ID_LOCKFREE,
+                 buf_bytes(&argument),
+                 (struct request_id){0},
+                 5);
+    here->order_token = 0;
+    check_reply(soon(&a, "a", wish("you", 0)), NIL);
+    catch_up();
+    check_reply(&set, OK);
+    check_reply(&release, ":1\r\n");
+    buf_deinit(&argument);
+    end();
+}
+
+TEST(the_reads_of_a_run_stay_in_one_lane)
+{
+    struct ask first, second, third, fourth;
+    struct buf argument = buf_empty(KIB);
+    struct lock_request request = of_holder(LOCK_EXTEND, begin_with_holder(), 0);
+    lock_request_append(&argument, &request);
+    lock_name_append(&argument, bytes_of_text("a"));
+    stall();
+    ask_internal(here,
+                 &first,
+                 COMMAND_ID_LOCKREAD,
+                 buf_bytes(&argument),
+                 (struct request_id){0},
+                 5);
+    here->order_token = 5;
+    ask(here, &second, "GET slow");
+    here->order_token = 6;
+    ask(here, &third, "GET slow");
+    ask_internal(here,
+                 &fourth,
+                 COMMAND_ID_LOCKREAD,
+                 buf_bytes(&argument),
+                 (struct request_id){0},
+                 6);
+    wait_ms(SOON_MS);
+    check_reply(&first, ":1000\r\n");
+    check_verdict(&second, SHARD_FULL);
+    CHECK(!third.is_done && !fourth.is_done);
+    catch_up();
+    check_reply(&third, "$1\r\n1\r\n");
+    check_verdict(&fourth, SHARD_FULL);
+    buf_deinit(&argument);
+    end();
+}
+
+TEST(a_barrier_stays_out_of_the_log_until_the_backlog_is_gone)
+{
+    struct ask a;
+    uint64_t token = begin_with_holder();
+    stall();
+    uint64_t barrier = shard_gather_level(here->shard, LEVEL_NEWEST);
+    wait_ms(SOON_MS);
+    CHECK(shard_may_delay(here->shard));
+    check_reply(soon(&a, "a", of_holder(LOCK_RELEASE, token, 0)), ":1\r\n");
+    catch_up();
+    CHECK(here->shard->proposals.applied >= barrier);
+    end();
+}
+
+TEST(below_its_level_only_renewals_pass)
+{
+    struct ask a, attach, release;
+    begin_on(NULL, 0, LEVEL_LEASE_PRIORITY - 1);
+    uint64_t token = take(here, "a", "me", 0).token;
+    struct zk_order c = connect_to(0);
+    stall();
+    send_order(&attach, hello(c.session));
+    wait_ms(SOON_MS);
+    CHECK_EQ(renewal(c.session, c.version).left_ms, TTL_MS);
+    struct lock_stub unknown = renewal(c.session, c.version + 1);
+    CHECK(unknown.version == c.version + 1 && unknown.left_ms == 0);
+    check_reply(soon(&a, "a", of_holder(LOCK_EXTEND, token, 0)), ":1000\r\n");
+    check_reply(soon(&release, "a", of_holder(LOCK_RELEASE, token, 0)), NULL);
+    check_reply(soon(&a, "a", of_holder(LOCK_EXTEND, token, 0)), NULL);
+    catch_up();
+    CHECK(connection_of(await_answer(&attach)).version > c.version);
+    check_reply(&release, ":1\r\n");
+    check_reply(&a, ":0\r\n");
+    end();
+}
+
+/* Lets apply go on until it is so many entries behind. */
+static void lag_by(uint64_t entries)
+{
+    struct replica *r = &here->replica;
+    r->is_held = false;
+    while (r->index_applied + entries < r->index_last) {
+        world_apply(here, r->index_last - entries);
+        fake_env_advance(&here->env, r->is_held ? 1 : 0);
+        world_turn(here);
+    }
+    r->is_held = true;
+}
+
+/* The runahead itself asserts that apply gets the same replies. */
+TEST(an_endless_backlog_takes_bounded_memory_with_cold_pages_and_retries)
+{
+    enum {
+        ROUNDS = 600,
+        LAG = 40
+    };
+    static struct ask data[ROUNDS];
+    struct zk_order opening = hello(0);
+    opening.timeout_ms = 1000 * TTL_MS;
+    begin_on(NULL, 100, LEVEL_NEWEST);
+    struct zk_order c = connection_of(run_order(opening));
+    here->replica.is_held = true;
+    for (unsigned i = 0; i < ROUNDS; i++) {
+        struct ask a;
+        ask(here, &data[i], "MSET a 1 b 2");
+        send_order(&a,
+                   creation(&c, "/a-name-that-soon-fills-a-page-", ZK_MODE_EPHEMERAL_SEQUENTIAL));
+        uint64_t zxid = await_answer(&a).zxid;
+        send_as(&a, c, a.id);
+        CHECK(await_answer(&a).zxid == zxid && !data[i].is_done);
+        const struct runahead *ahead = here->shard->runahead;
+        CHECK(ahead->older.rows.count + ahead->newer.rows.count < 2 * LAG);
+        lag_by(LAG);
+    }
+    CHECK(count_nodes() == ROUNDS && shard_page_counts(here->shard).pages > 0);
+    check_done(closing(&c));
+    CHECK_EQ(count_nodes(), 0);
+    replica_resume(&here->replica);
+    wait_ms(5 * TTL_MS);
+    CHECK(here->shard->runahead == NULL && count_nodes() == 0);
+    for (unsigned i = 0; i < ROUNDS; i++) {
+        check_reply(&data[i], OK);
+    }
+    end();
+}
