@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "acl/rights.h"
+#include "base/scan.h"
 #include "protocol/resp_writer.h"
 
 #define SHOWN_BYTES 256u
@@ -83,11 +84,6 @@ static const struct keyword *keyword_of(struct bytes rule)
     return NULL;
 }
 
-static bool begins_with_any(struct bytes text, const char *firsts)
-{
-    return text.size > 0 && text.data[0] != '\0' && strchr(firsts, text.data[0]) != NULL;
-}
-
 bool rules_allow_word(struct bytes word)
 {
     for (size_t i = 0; i < word.size; i++) {
@@ -102,9 +98,9 @@ bool rules_allow_word(struct bytes word)
 static bool has_password(struct bytes rule)
 {
     struct bytes word;
-    struct bytes rest = bytes_from(rule, begins_with_any(rule, "(") ? 1 : 0);
+    struct bytes rest = bytes_from(rule, scan_begins_with(rule, "(") ? 1 : 0);
     while (rights_split(&rest, ' ', &word)) {
-        if (begins_with_any(word, "><#!")) {
+        if (scan_begins_with(word, "><#!")) {
             return true;
         }
     }
@@ -113,7 +109,7 @@ static bool has_password(struct bytes rule)
 
 bool rule_is_public(struct bytes rule)
 {
-    return (begins_with_any(rule, "+-~%&(") && !has_password(rule)) || keyword_of(rule) != NULL ||
+    return (scan_begins_with(rule, "+-~%&(") && !has_password(rule)) || keyword_of(rule) != NULL ||
            bytes_equal_nocase(rule, "reset") || bytes_equal_nocase(rule, "clearselectors");
 }
 
@@ -169,19 +165,19 @@ static const char *add_keys(struct buf *keys, struct bytes rule)
         return BEHIND_ALL_KEYS;
     }
     if (uses == 0) {
-        for (rule = bytes_from(rule, 1); begins_with_any(rule, "RrWw");
+        for (rule = bytes_from(rule, 1); scan_begins_with(rule, "RrWw");
              rule = bytes_from(rule, 1)) {
             uses |= rights_lower(rule.data[0]) == 'r' ? KEY_READ : KEY_WRITE;
         }
     }
-    return uses != 0 && begins_with_any(rule, "~")
+    return uses != 0 && scan_begins_with(rule, "~")
                ? add_pattern(keys, (uint8_t)('0' + uses), bytes_from(rule, 1))
                : SYNTAX;
 }
 
 static const char *subject_problem(const struct rules_host *host, struct bytes subject, bool allows)
 {
-    if (begins_with_any(subject, "@")) {
+    if (scan_begins_with(subject, "@")) {
         return rights_find_category(bytes_from(subject, 1)) != NULL ? NULL : UNKNOWN_NAME;
     }
     const uint8_t *bar = memrchr(subject.data, '|', subject.size);
@@ -208,7 +204,7 @@ static bool covers(struct bytes subject, struct bytes other)
 
 static bool may_overlap(struct bytes older, struct bytes newer)
 {
-    return begins_with_any(older, "@") || begins_with_any(newer, "@") || covers(older, newer);
+    return scan_begins_with(older, "@") || scan_begins_with(newer, "@") || covers(older, newer);
 }
 
 static bool has_opposite(struct bytes earlier, struct bytes rule)
@@ -278,15 +274,15 @@ static const char *apply_to_draft(struct draft *d, struct bytes rule, struct rul
         buf_append_text(&d->lists[keyword->list], keyword->text);
         return NULL;
     }
-    if (begins_with_any(rule, "~%")) {
+    if (scan_begins_with(rule, "~%")) {
         return add_keys(&d->lists[KEYS], rule);
     }
-    if (begins_with_any(rule, "&")) {
+    if (scan_begins_with(rule, "&")) {
         return bytes_equal_text(buf_bytes(&d->lists[CHANNELS]), RIGHTS_ANY)
                    ? BEHIND_ALL_CHANNELS
                    : add_pattern(&d->lists[CHANNELS], '&', bytes_from(rule, 1));
     }
-    if (!begins_with_any(rule, "+-")) {
+    if (!scan_begins_with(rule, "+-")) {
         return SYNTAX;
     }
     const char *problem = subject_problem(host, bytes_from(rule, 1), rule.data[0] == '+');
@@ -338,7 +334,7 @@ static const char *change_password(struct edit *e, struct bytes rule)
     struct user *user = e->user;
     struct digest digest;
     struct digest hash;
-    if (begins_with_any(rule, "><")) {
+    if (scan_begins_with(rule, "><")) {
         digest = password_digest(bytes_from(rule, 1));
     } else if (!read_digest(bytes_from(rule, 1), &digest)) {
         return BAD_HASH;
@@ -347,7 +343,7 @@ static const char *change_password(struct edit *e, struct bytes rule)
         return STOPS;
     }
     struct password *known = user_find_password(user, &hash);
-    if (begins_with_any(rule, "<!")) {
+    if (scan_begins_with(rule, "<!")) {
         if (known != NULL) {
             *known = user->passwords[--user->password_count];
         }
@@ -377,10 +373,10 @@ static const char *apply_plain(struct edit *e, struct bytes rule)
         e->others.size = 0;
         return NULL;
     }
-    if (begins_with_any(rule, "><#!")) {
+    if (scan_begins_with(rule, "><#!")) {
         return change_password(e, rule);
     }
-    if (begins_with_any(rule, "(")) {
+    if (scan_begins_with(rule, "(")) {
         return add_selector(e, rule);
     }
     return rule.size > 0 ? apply_to_draft(&e->root, rule, e->host) : NULL;
@@ -412,7 +408,7 @@ static bool fail(struct buf *reply, const char *before, struct bytes rule, const
 static size_t span_of(const struct bytes *rules, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        if (!begins_with_any(rules[0], "(") ||
+        if (!scan_begins_with(rules[0], "(") ||
             (rules[i].size > 0 && rules[i].data[rules[i].size - 1] == ')')) {
             return i + 1;
         }
