@@ -466,6 +466,12 @@ bool tls_conn_lacks_certificate(const struct env_conn *conn)
            !tls_engine_has_certificate(c->engine);
 }
 
+bool tls_conn_subject(const struct env_conn *conn, struct buf *out)
+{
+    const struct tls_conn *c = filter_of(conn);
+    return c != NULL && c->engine != NULL && tls_engine_subject(c->engine, out);
+}
+
 bool tls_conn_is_own_host(const struct env_conn *conn, const char *address)
 {
     const struct tls_conn *c = filter_of(conn);

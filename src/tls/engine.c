@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "config/address.h"
 #include "tls/pem.h"
+#include "tls/subject.h"
 
 #define ALERT_BYTE 0x15u
 
@@ -320,6 +321,14 @@ bool tls_engine_is_own_host(const struct tls_engine *s, const char *address)
 
 bool tls_engine_has_certificate(const struct tls_engine *s)
 {
+    return s->certificate != NULL;
+}
+
+bool tls_engine_subject(const struct tls_engine *s, struct buf *out)
+{
+    if (s->certificate != NULL) {
+        tls_subject_append(X509_get_subject_name(s->certificate), out);
+    }
     return s->certificate != NULL;
 }
 

@@ -60,6 +60,8 @@ bool tls_engine_fits(const struct tls_engine *s, const char *address);
 bool tls_engine_is_own_host(const struct tls_engine *s, const char *address);
 /* After the handshake, returns whether the other side has sent a valid certificate. */
 bool tls_engine_has_certificate(const struct tls_engine *s);
+/* Likewise, and appends its subject (tls/subject.h). */
+bool tls_engine_subject(const struct tls_engine *s, struct buf *out);
 /* After the handshake, returns why its certificate is not one of a node (TLS-2), or NULL. */
 const char *tls_engine_why_no_node(const struct tls_engine *s);
 

@@ -8,6 +8,7 @@ tls_lib = static_library(
         'issue.c',
         'pem.c',
         'seeded.c',
+        'subject.c',
         'engine.c',
         'tls.c',
     ),

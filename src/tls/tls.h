@@ -117,6 +117,8 @@ bool tls_conn_is_encrypted(const struct env_conn *conn);
 const struct env_conn *tls_conn_socket(const struct env_conn *conn);
 /* Returns true if tls-auth-clients demands a certificate, and the other side has sent none. */
 bool tls_conn_lacks_certificate(const struct env_conn *conn);
+/* Appends the subject of the other side's certificate. Returns false if it has sent none. */
+bool tls_conn_subject(const struct env_conn *conn, struct buf *out);
 /* Returns true if this side has shown a certificate for the address's host. */
 bool tls_conn_is_own_host(const struct env_conn *conn, const char *address);
 enum tls_answer tls_conn_answer(const struct env_conn *conn);
