@@ -5,7 +5,9 @@
 #include <openssl/evp.h>
 #include <sha1.h>
 
+#include "base/level.h"
 #include "base/limits.h"
+#include "znode/principal.h"
 
 #define HASH_TEXT_BYTES 28u
 
@@ -167,13 +169,22 @@ static bool is_in_network(struct bytes address, struct bytes id)
 
 /* ---- ACLs ------------------------------------------------------------------------------------ */
 
+static bool matches(struct auth_id own, struct auth_id to)
+{
+    if (is_of(to, "ip")) {
+        return is_of(own, "ip") && is_in_network(own.id, to.id);
+    }
+    /* In ZooKeeper, whoever logs in by SASL as "super" stands for all who log in that way. */
+    return is_same(own, to) ||
+           (is_of(to, "sasl") && is_of(own, "sasl") && bytes_equal_text(own.id, "super"));
+}
+
 static bool covers(struct auth_id to, struct bytes auth_ids)
 {
     struct decoder d = decoder_of(auth_ids);
     bool is_covered = is_of(to, "world");
     for (struct auth_id own; !is_covered && next_auth_id(&d, &own);) {
-        is_covered =
-            is_of(to, "ip") ? is_of(own, "ip") && is_in_network(own.id, to.id) : is_same(own, to);
+        is_covered = matches(own, to);
     }
     return is_covered;
 }
@@ -192,9 +203,17 @@ bool znode_acl_allows(struct bytes acl, struct bytes auth_ids, unsigned permissi
     return is_super(auth_ids);
 }
 
-static bool is_valid(struct auth_id to)
+static bool is_principal(struct auth_id auth_id, unsigned level)
+{
+    return level >= LEVEL_SASL && (is_of(auth_id, "sasl") || is_of(auth_id, "x509"));
+}
+
+static bool is_valid(struct auth_id to, unsigned level)
 {
     struct network network;
+    if (is_principal(to, level)) {
+        return is_of(to, "sasl") ? principal_is_sasl(to.id) : principal_is_x509(to.id);
+    }
     if (is_of(to, "digest")) {
         struct bytes hash = behind(to.id, ':');
         return before(hash, ':').size > 0 && behind(hash, ':').size == 0;
@@ -229,15 +248,15 @@ static void add_grant(struct buf *acl, struct grant grant)
     jute_put_bytes(acl, grant.to.id);
 }
 
-static bool add_resolved(struct buf *acl, struct grant grant, struct bytes auth_ids)
+static bool add_resolved(struct buf *acl, struct grant grant, struct bytes auth_ids, unsigned level)
 {
     if (!is_of(grant.to, "auth")) {
         add_grant(acl, grant);
-        return is_valid(grant.to);
+        return is_valid(grant.to, level);
     }
     size_t size = acl->size;
     for (struct decoder d = decoder_of(auth_ids); next_auth_id(&d, &grant.to);) {
-        if (is_of(grant.to, "digest")) {
+        if (is_of(grant.to, "digest") || is_principal(grant.to, level)) {
             add_grant(acl, grant);
         }
     }
@@ -249,7 +268,7 @@ static bool is_open(struct bytes acl)
     return bytes_equal(acl, bytes_of(open_acl, sizeof open_acl - 1));
 }
 
-bool znode_acl_resolve(struct bytes sent, struct bytes auth_ids, struct buf *out)
+bool znode_acl_resolve(struct bytes sent, struct bytes auth_ids, unsigned level, struct buf *out)
 {
     buf_clear(out, SIZE_MAX);
     if (is_open(sent)) {
@@ -261,7 +280,7 @@ bool znode_acl_resolve(struct bytes sent, struct bytes auth_ids, struct buf *out
     jute_put_i32(out, 0);
     for (struct grant grant; is_good && next_grant(&d, &grant);) {
         is_good = has_grant(earlier, grant) ||
-                  (add_resolved(out, grant, auth_ids) && fits(buf_bytes(out)));
+                  (add_resolved(out, grant, auth_ids, level) && fits(buf_bytes(out)));
         earlier = bytes_of(sent.data, sent.size - d.rest.size);
     }
     ensure(!is_good || out->size <= LIMIT_ZNODE_ACL_BYTES); /* or the row could not be read again */

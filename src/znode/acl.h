@@ -3,7 +3,8 @@
  * stands for the usual one, which allows anyone everything.
  *
  * The *auth ids* of a connection are pairs of Jute strings, scheme and id, without a count:
- * "ip" with an address, "digest" with user:hash, and "super", which passes all ACLs.
+ * "ip" with an address, "digest" with user:hash, "sasl" with a user's name, "x509" with the subject
+ * of a certificate, and "super", which passes all ACLs.
  */
 #ifndef ZNODE_ACL_H
 #define ZNODE_ACL_H
@@ -22,9 +23,13 @@ void znode_who_am_i(struct bytes auth_ids, struct buf *out);
 bool znode_acl_allows(struct bytes acl, struct bytes auth_ids, unsigned permissions);
 /*
  * Replaces `out` with the ACL to store for the one that a client has sent: without repetitions, and
- * with its digests in the place of "auth". Returns false if it is invalid or too large.
+ * with its digests, name and subject in the place of "auth". Returns false if it is too large, or
+ * invalid at that level.
  */
-MUST_CHECK bool znode_acl_resolve(struct bytes sent, struct bytes auth_ids, struct buf *out);
+MUST_CHECK bool znode_acl_resolve(struct bytes sent,
+                                  struct bytes auth_ids,
+                                  unsigned level,
+                                  struct buf *out);
 /* Appends a stored ACL for a client. Only one with ZK_MAY_ADMIN sees the hashes. */
 void znode_acl_show(struct bytes acl, struct bytes auth_ids, struct buf *out);
 

@@ -7,6 +7,7 @@ znode_lib = static_library(
         'import.c',
         'keys.c',
         'path.c',
+        'principal.c',
         'read.c',
         'request.c',
         'rows.c',

@@ -58,7 +58,10 @@ static int32_t next_version(int32_t version)
 static bool resolve_acl(struct writer *w, const struct znode_request *q)
 {
     return znode_spend(&w->edit.rows, WORK_ITEM * q->acl.size) &&
-           znode_acl_resolve(q->acl, w->edit.rows.call->auth_ids, &w->acl);
+           znode_acl_resolve(q->acl,
+                             w->edit.rows.call->auth_ids,
+                             w->edit.rows.call->level,
+                             &w->acl);
 }
 
 static struct znode new_node(struct writer *w, const struct znode_request *q, uint32_t number)

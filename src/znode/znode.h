@@ -57,6 +57,7 @@ struct znode_call {
     size_t reply_bytes_max; /* If not 0, this replaces LIMIT_ZNODE_REPLY_BYTES for a read. */
 
     /* The rest concerns only operations that write. */
+    unsigned level; /* of the group */
     uint64_t now_ms;
     uint64_t seed;     /* random, but the same on all replicas */
     uint64_t zxid_min; /* A new zxid is the last one plus 1, but at least this plus the offset. */

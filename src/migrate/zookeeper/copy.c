@@ -9,6 +9,7 @@
 #include "base/crc.h"
 #include "base/escape.h"
 #include "base/glob.h"
+#include "base/level.h"
 #include "client/window.h"
 #include "format/loading.h"
 #include "format/zk_message.h"
@@ -230,8 +231,9 @@ static const char *obstacle_of(struct copy *c, const struct walked *node)
     if (is_masked(node->acl)) {
         return "hides the digests of its ACL; give ZooKeeper's superuser as --source-user";
     }
-    if (!znode_acl_resolve(node->acl, (struct bytes){0}, &c->scratch)) {
-        return "has an ACL that is too long, or has another scheme than world, ip and digest";
+    if (!znode_acl_resolve(node->acl, (struct bytes){0}, LEVEL_NEWEST, &c->scratch)) {
+        return "has an ACL that is too long, or a scheme other than world, ip, digest, sasl and "
+               "x509";
     }
     return NULL;
 }

@@ -429,6 +429,7 @@ enum status shard_znodes_run(struct shard *s, const struct command_call *call)
         .auth_ids = r.order.auth_ids,
         .now_ms = r.lane.time_ms,
         .seed = call->seed,
+        .level = s->state.level,
         .zxid_min = *r.lane.counter + 1,
         .changed = on_changed,
         .ctx = &r,

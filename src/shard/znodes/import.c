@@ -23,6 +23,7 @@ enum status shard_znodes_import(struct shard *s, const struct command_call *call
         .auth_ids = buf_bytes(&auth_ids),
         .now_ms = call->now_ms,
         .seed = call->seed,
+        .level = s->state.level,
         .zxid_min = s->state.operations + 1,
     };
     view_select(c.view, DATABASE_ZNODES);

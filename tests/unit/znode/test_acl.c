@@ -1,3 +1,4 @@
+#include "base/level.h"
 #include "base/limits.h"
 #include "harness.h"
 #include "znode/acl.h"
@@ -26,7 +27,7 @@ static enum verdict judge(unsigned entries, const char *scheme, const char *id, 
         jute_put_bytes(&sent, bytes_of_text(id));
     }
     enum verdict verdict = INVALID;
-    if (znode_acl_resolve(buf_bytes(&sent), buf_bytes(&own), &acl)) {
+    if (znode_acl_resolve(buf_bytes(&sent), buf_bytes(&own), LEVEL_NEWEST, &acl)) {
         verdict =
             znode_acl_allows(buf_bytes(&acl), buf_bytes(&own), ZK_MAY_READ) ? ALLOWED : DENIED;
     }
@@ -83,4 +84,38 @@ TEST(auth_ids_are_bounded_and_not_repeated)
         CHECK(znode_auth_id_add_digest(&own, (struct bytes){0}));
     }
     buf_deinit(&own);
+}
+
+TEST(names_and_subjects_must_be_well_formed)
+{
+    CHECK_EQ(judge(1, "sasl", "ann", "::1"), DENIED);
+    CHECK_EQ(judge(1, "sasl", "nn/host@REALM", "::1"), DENIED);
+    CHECK_EQ(judge(1, "sasl", "a@b@c", "::1"), INVALID);
+    CHECK_EQ(judge(1, "x509", "cn=a\\,b + O=\"c,d\"; 1.2.3=#0c0161", "::1"), DENIED);
+    CHECK_EQ(judge(1, "x509", "ann", "::1"), INVALID);
+    CHECK_EQ(judge(1, "x509", "CN=a,", "::1"), INVALID);
+}
+
+/* A replica of an older build would refuse these, and so come to differ. */
+TEST(names_and_subjects_wait_for_their_level)
+{
+    static const char *const schemes[] = {"sasl", "x509", "auth"};
+    struct buf own = buf_empty(KIB);
+    struct buf sent = buf_empty(KIB);
+    struct buf acl = buf_empty(KIB);
+    CHECK(znode_auth_id_add(&own, "sasl", bytes_of_text("CN=a")));
+    CHECK(znode_auth_id_add(&own, "x509", bytes_of_text("CN=a")));
+    for (size_t i = 0; i < COUNT_OF(schemes); i++) {
+        buf_clear(&sent, KIB);
+        jute_put_i32(&sent, 1);
+        jute_put_i32(&sent, ZK_MAY_READ);
+        jute_put_bytes(&sent, bytes_of_text(schemes[i]));
+        jute_put_bytes(&sent, bytes_of_text("CN=a"));
+        CHECK(!znode_acl_resolve(buf_bytes(&sent), buf_bytes(&own), LEVEL_SASL - 1, &acl));
+        CHECK(znode_acl_resolve(buf_bytes(&sent), buf_bytes(&own), LEVEL_SASL, &acl));
+        CHECK(znode_acl_allows(buf_bytes(&acl), buf_bytes(&own), ZK_MAY_READ));
+    }
+    buf_deinit(&own);
+    buf_deinit(&sent);
+    buf_deinit(&acl);
 }
