@@ -1,5 +1,6 @@
 #include "acl/acl.h"
 
+#include "acl/digest_md5.h"
 #include "acl/rights.h"
 
 static bool takes_preset(const struct acl *acl,
@@ -34,6 +35,7 @@ static void preset(struct acl *acl, struct user *user, const char *password)
 {
     acl->has_preset = true;
     acl->preset = password_digest(bytes_of_text(password));
+    acl->preset_sasl = digest_md5_secret(buf_bytes(&user->name), bytes_of_text(password));
     struct digest hash = password_hash(&user->salt, &acl->preset);
     user_set_only_password(user, &hash);
     acl_remember(acl, user, &acl->preset, &hash);
@@ -49,6 +51,7 @@ void acl_init(struct acl *acl, struct env *env, const struct acl_options *option
         .state = options->state,
         .cost = options->cost != 0 ? options->cost : PASSWORD_COST_DEFAULT,
         .seeding = options->seeding,
+        .offers_sasl = options->offers_sasl,
         .secret = digest_random(env),
     };
     hasher_init(&acl->hasher, env);
@@ -79,7 +82,10 @@ static void keep_memory(struct user *user, struct user *old)
 {
     for (size_t i = 0; old != NULL && i < user->password_count; i++) {
         const struct password *same = user_find_password(old, &user->passwords[i].hash);
-        user->passwords[i] = same != NULL ? *same : user->passwords[i];
+        if (same != NULL) {
+            user->passwords[i].tag = same->tag;
+            user->passwords[i].is_remembered = same->is_remembered;
+        }
     }
 }
 
@@ -226,4 +232,17 @@ void acl_remember(const struct acl *acl,
         p->tag = password_tag(&acl->secret, digest);
         p->is_remembered = true;
     }
+}
+
+bool acl_has_sasl_secrets(const struct acl *acl, const struct user *user)
+{
+    struct digest tag = password_tag(&acl->secret, &acl->preset);
+    for (size_t i = 0; i < user->password_count; i++) {
+        const struct password *p = &user->passwords[i];
+        bool is_preset = user == users_default(&acl->users) && digest_equal(&p->tag, &tag);
+        if (!is_preset && !sasl_secret_is_set(&p->sasl)) {
+            return false;
+        }
+    }
+    return true;
 }

@@ -32,6 +32,7 @@ struct acl_options {
     const char *requirepass; /* NULL or empty if there is none */
     uint8_t cost;            /* of new users' passwords; 0 selects PASSWORD_COST_DEFAULT */
     enum acl_seeding seeding;
+    bool offers_sasl;   /* The node has a port for ZooKeeper's clients. */
     struct bytes saved; /* the stored form of the users before this start, or empty */
 };
 
@@ -48,6 +49,8 @@ struct acl {
     bool has_missed_them;   /* The first users were stored while this node was away. */
     bool has_preset;        /* --requirepass has yet to be brought into the stored users. */
     struct digest preset;
+    struct sasl_secret preset_sasl; /* This is never stored. */
+    bool offers_sasl;
     enum acl_seeding seeding;
     uint8_t cost;
     struct hasher hasher;
@@ -112,5 +115,7 @@ void acl_remember(const struct acl *acl,
                   struct user *user,
                   const struct digest *digest,
                   const struct digest *hash);
+/* Returns whether this node could check each of the user's passwords by SASL. */
+bool acl_has_sasl_secrets(const struct acl *acl, const struct user *user);
 
 #endif

@@ -3,6 +3,7 @@ acl_lib = static_library(
     files(
         'acl.c',
         'denials.c',
+        'digest_md5.c',
         'hasher.c',
         'password.c',
         'patches.c',
@@ -13,10 +14,10 @@ acl_lib = static_library(
         'users.c',
     ),
     include_directories: root_inc,
-    dependencies: [env_dep, protocol_dep, libcrypto],
+    dependencies: [env_dep, protocol_dep, md_dep, libcrypto],
 )
 acl_dep = declare_dependency(
     link_with: acl_lib,
     include_directories: root_inc,
-    dependencies: [env_dep, protocol_dep, libcrypto],
+    dependencies: [env_dep, protocol_dep, md_dep, libcrypto],
 )

@@ -10,6 +10,7 @@
 
 #define DIGEST_BYTES 32u
 #define SALT_BYTES 16u
+#define SASL_SECRET_BYTES 16u
 /* The cost is the binary logarithm of scrypt's N. With 15 it takes 32 MiB, and about 0.1 s. */
 #define PASSWORD_COST_DEFAULT 15u
 #define PASSWORD_COST_MAX 18u
@@ -23,6 +24,16 @@ struct salt {
     uint8_t cost;
     uint8_t bytes[SALT_BYTES];
 };
+
+/* This is what acl/digest_md5.h needs of a password. All zeros stand for none. */
+struct sasl_secret {
+    uint8_t bytes[SASL_SECRET_BYTES];
+};
+
+static inline bool sasl_secret_is_set(const struct sasl_secret *secret)
+{
+    return memcmp(secret, &(struct sasl_secret){0}, sizeof *secret) != 0;
+}
 
 /* The time that this takes does not depend on the contents. */
 bool digest_equal(const struct digest *a, const struct digest *b);

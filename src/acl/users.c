@@ -7,7 +7,7 @@
 
 #define FORMAT 1u
 #define SET_HEAD_BYTES 2u
-#define HEAD_BYTES (19u + SALT_BYTES) /* of a user; followed by name, rights and hashes */
+#define HEAD_BYTES (19u + SALT_BYTES) /* of a user; followed by name, rights, hashes, secrets */
 
 /* ---- the set --------------------------------------------------------------------------------- */
 
@@ -142,9 +142,11 @@ void users_copy_presets(struct users *u, const struct users *from)
 
 void user_set_only_password(struct user *user, const struct digest *hash)
 {
+    const struct password *known = user_find_password(user, hash);
+    struct sasl_secret sasl = known != NULL ? known->sasl : (struct sasl_secret){0};
     user->flags &= (uint8_t)~USER_NOPASS;
     user->password_count = 1;
-    user->passwords[0] = (struct password){.hash = *hash};
+    user->passwords[0] = (struct password){.hash = *hash, .sasl = sasl};
 }
 
 struct password *user_find_password(struct user *user, const struct digest *hash)
@@ -159,11 +161,23 @@ struct password *user_find_password(struct user *user, const struct digest *hash
 
 /* ---- the stored form ------------------------------------------------------------------------- */
 
+/* If any password has a SASL secret, one is stored for each. */
+static size_t secret_count(const struct user *user)
+{
+    for (size_t i = 0; i < user->password_count; i++) {
+        if (sasl_secret_is_set(&user->passwords[i].sasl)) {
+            return user->password_count;
+        }
+    }
+    return 0;
+}
+
 static void encode_user(const struct user *user, struct buf *out)
 {
+    size_t secrets = secret_count(user);
     struct encoder e = encoder_append(out, HEAD_BYTES);
     encode_u64(&e, user->born);
-    encode_u8(&e, user->flags);
+    encode_u8(&e, (uint8_t)(user->flags | (secrets > 0 ? USER_HAS_SASL : 0)));
     encode_u8(&e, (uint8_t)user->password_count);
     encode_u32(&e, (uint32_t)user->name.size);
     encode_u32(&e, (uint32_t)user->rights.size);
@@ -173,6 +187,9 @@ static void encode_user(const struct user *user, struct buf *out)
     buf_append_bytes(out, buf_bytes(&user->rights));
     for (size_t i = 0; i < user->password_count; i++) {
         buf_append(out, user->passwords[i].hash.bytes, DIGEST_BYTES);
+    }
+    for (size_t i = 0; i < secrets; i++) {
+        buf_append(out, user->passwords[i].sasl.bytes, SASL_SECRET_BYTES);
     }
 }
 
@@ -209,7 +226,8 @@ void users_encode_patched(const struct users *u, const struct users *patch, stru
 
 static size_t user_bytes(const struct user *user)
 {
-    return HEAD_BYTES + user->name.size + user->rights.size + user->password_count * DIGEST_BYTES;
+    return HEAD_BYTES + user->name.size + user->rights.size + user->password_count * DIGEST_BYTES +
+           secret_count(user) * SASL_SECRET_BYTES;
 }
 
 size_t users_bytes(const struct users *u)
@@ -240,14 +258,18 @@ static bool decode_user(struct users *u, struct decoder *d)
         return false;
     }
     struct user *user = users_add(u, name, born, salt);
-    user->flags = flags;
+    user->flags = flags & (uint8_t)~USER_HAS_SASL;
     user->password_count = count;
     for (size_t i = 0; i < count; i++) {
         memcpy(user->passwords[i].hash.bytes, hashes.data + i * DIGEST_BYTES, DIGEST_BYTES);
     }
     user->rights.size = 0;
     buf_append_bytes(&user->rights, rights);
-    return true;
+    bool has_secrets = (flags & USER_HAS_SASL) != 0;
+    for (size_t i = 0; has_secrets && i < count; i++) {
+        decode_into(d, user->passwords[i].sasl.bytes, SASL_SECRET_BYTES);
+    }
+    return !has_secrets || secret_count(user) > 0;
 }
 
 static bool decode(struct users *u, struct bytes stored)

@@ -21,11 +21,13 @@ enum user_flags {
     USER_ORDER_KEY = 1u << 5,
     USER_ORDER_STRICT = 1u << 6,
     USER_ORDERS = USER_ORDER_KEY | USER_ORDER_STRICT,
+    USER_HAS_SASL = 1u << 7, /* Only the stored form has this, from LEVEL_SASL on. */
 };
 
 struct password {
     struct digest hash;
-    struct digest tag; /* only in this process, and only if is_remembered */
+    struct sasl_secret sasl; /* Only some passwords have one (ACL-12). */
+    struct digest tag;       /* only in this process, and only if is_remembered */
     bool is_remembered;
 };
 

@@ -21,6 +21,7 @@ front_lib = static_library(
         'zookeeper/renewals.c',
         'zookeeper/replies.c',
         'zookeeper/requests.c',
+        'zookeeper/sasl.c',
         'zookeeper/words.c',
     ),
     include_directories: root_inc,

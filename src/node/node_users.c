@@ -70,6 +70,8 @@ struct acl_options node_users_options(struct node *node)
         .requirepass = node->options.requirepass,
         .cost = node->options.password_cost,
         .seeding = seeding_of(node),
+        .offers_sasl =
+            node->options.listen_zookeeper != NULL || node->options.listen_zookeeper_tls != NULL,
     };
     disk_path(path, node->options.config.data_dir, USERS_FILE);
     enum status s = env_file_open(node->env, path, ENV_OPEN_READ, &file);

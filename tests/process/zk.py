@@ -25,6 +25,7 @@ MARSHALLING_ERROR, UNIMPLEMENTED, BAD_ARGUMENTS = -5, -6, -8
 NO_NODE, NO_AUTH, BAD_VERSION, NO_CHILDREN_FOR_EPHEMERALS = -101, -102, -103, -108
 NODE_EXISTS, NOT_EMPTY, SESSION_EXPIRED, INVALID_ACL, AUTH_FAILED = -110, -111, -112, -114, -115
 SESSION_MOVED, NO_WATCHER = -118, -121
+SASL = 102
 FIXED_XIDS = {11: -2, 100: -4, 101: -8, 105: -8}
 
 Stat = namedtuple(
@@ -205,6 +206,7 @@ BODIES = {
         ([12], [Reader.names, Reader.stat]),
         ([14, 22], [Reader.parts]),
         ([-1, 104, 106], [Reader.number]),
+        ([SASL], [Reader.buffer]),
         ([107], [Reader.pairs]),
     ]
     for opcode in opcodes
@@ -278,7 +280,7 @@ class Client:
         sent, opcode = self.pending.pop(at)
         check_eq(xid, sent, "the xid of a reply")
         self.zxid = max(self.zxid, zxid)
-        value = None if error else packet.body(opcode)
+        value = None if error and opcode != SASL else packet.body(opcode)
         check(packet.at == len(packet.data), f"the reply to opcode {opcode} is too long")
         return Reply(zxid, error, value)
 

@@ -21,7 +21,7 @@ unit_tests = {
     'adapters': ['uv_connect', 'uv_env', 'uv_io', 'uv_lookup', 'uv_net'],
     'config': ['amount', 'options', 'options_access', 'options_backup', 'options_ports', 'parser'],
     'protocol': ['resp_parser', 'resp_reply', 'resp_writer'],
-    'acl': ['denials', 'hasher', 'rights', 'rules', 'users'],
+    'acl': ['denials', 'digest_md5', 'hasher', 'rights', 'rules', 'users'],
     'store': [
         'damaged_tables',
         'engine',

@@ -27,3 +27,26 @@ struct verdict tree_right_judge(struct bytes rights, enum tree_right right)
     struct bytes args[] = {bytes_of_text("zk"), bytes_of_text(c->name), bytes_of_text("/")};
     return command_may(rights, c, args, COUNT_OF(args));
 }
+
+static bool names_the_tree(struct bytes rights)
+{
+    struct bytes rule;
+    struct bytes command;
+    for (struct selector s; rights_next_selector(&rights, &s);) {
+        while (rights_split(&s.commands, ' ', &rule)) {
+            if (rights_split(&rule, '|', &command) && bytes_equal_text(command, "+zk")) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* A user without any rights is probably about to get them, by a command without the password. */
+bool tree_rights_expect_sasl(struct bytes rights, bool has_port)
+{
+    return names_the_tree(rights) ||
+           (has_port && (bytes_equal_text(rights, RIGHTS_NONE) ||
+                         tree_right_judge(rights, TREE_RIGHT_READ).reason == DENIAL_NONE ||
+                         tree_right_judge(rights, TREE_RIGHT_WRITE).reason == DENIAL_NONE));
+}

@@ -136,6 +136,7 @@ struct zk_client *zk_client_create(struct zk_port *port, struct connection *c)
     buf_init(&z->auth_ids, BUF_UNBOUNDED);
     struct bytes host = address_host(bytes_of_text(c->session.client.peer));
     (void)znode_auth_id_add(&z->auth_ids, "ip", host);
+    (void)zk_identify_by_certificate(z);
     set_timer(z);
     c->session.is_foreign = true;
     port->connections++;

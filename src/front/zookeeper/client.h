@@ -33,6 +33,17 @@ struct zk_login_search {
     bool is_overdue;
 };
 
+enum zk_sasl_step {
+    ZK_SASL_NEW,
+    ZK_SASL_CHALLENGED,
+    ZK_SASL_OVER,
+};
+
+struct zk_sasl {
+    enum zk_sasl_step step;
+    struct digest nonce;
+};
+
 /* This is the state of logged_reads.c. */
 struct zk_logged_reads {
     uint32_t count;    /* among the requests */
@@ -56,6 +67,7 @@ struct zk_client {
     uint8_t password[ZK_PASSWORD_BYTES];
     struct buf auth_ids; /* see znode/acl.h */
     struct zk_login_search search;
+    struct zk_sasl sasl;
     struct watcher watcher;
     struct list requests; /* struct zk_request, in order of arrival */
     uint64_t zxid;        /* the newest that the client has been told */
@@ -112,6 +124,8 @@ void zk_port_attach(struct zk_port *port, struct zk_client *z);
 void zk_port_detach(struct zk_port *port, const struct zk_client *z);
 /* Counts a new session whose client has yet to log in. Returns false if there are too many. */
 bool zk_port_admit_stranger(struct zk_port *port);
+/* Returns the level for a line of the log, and keeps further ones of its kind out for a while. */
+enum env_level zk_log_level(struct env *env, uint64_t *quiet_until_us, enum env_level level);
 void zk_note_drop(struct zk_client *z, enum failure_cause cause, struct bytes why);
 
 /* handshake.c */
@@ -126,6 +140,18 @@ MUST_CHECK bool zk_auth_read(struct bytes body, struct bytes *out_scheme, struct
 /* These two return false if the next packet has to wait, or the connection is closed. */
 bool zk_log_in(struct zk_client *z, struct bytes secret);
 bool zk_seek_login(struct zk_client *z);
+/* Call this once, when the connection has proved its user. */
+void zk_note_login(struct zk_client *z);
+/* Adds the auth id of the client's certificate. Returns false if there is none, or no room. */
+bool zk_identify_by_certificate(struct zk_client *z);
+/* Logs why, and makes the next answer the last. The user may be empty. */
+void zk_refuse_login(struct zk_client *z, enum zk_refusal why, struct bytes user);
+
+/* sasl.c */
+/* These two return false if the packet has to wait, or the connection is closed. */
+bool zk_sasl_take(struct zk_client *z, int32_t xid, struct bytes body);
+/* Logs the connection in if the token of a later packet will, and answers nothing. */
+bool zk_sasl_look_ahead(struct zk_client *z, struct bytes token);
 
 /* words.c */
 /* Returns the four-letter word with which the input starts, or NULL. */

@@ -3,9 +3,57 @@
  * reconnect before their login. ZooKeeper serves those, so they stay in the input for a moment,
  * while the login is sought behind them. Its packet is still answered in its place.
  */
+#include "command/monitor_text.h"
 #include "front/zookeeper/client.h"
 #include "gateway/session/foreign.h"
+#include "tls/tls.h"
 #include "znode/acl.h"
+
+#define NAME_SHOWN_BYTES 64u
+
+static const char *const refusals[ZK_REFUSALS] = {
+    [ZK_REFUSAL_SCHEME] = "addauth takes only digest, ip, and x509 with a certificate",
+    [ZK_REFUSAL_AUTH_IDS] = "it has too many identities",
+    [ZK_REFUSAL_MECHANISM] =
+        "its SASL mechanism is not offered; use DIGEST-MD5, not Kerberos (GSSAPI)",
+    [ZK_REFUSAL_TOKEN] = "its SASL token is no answer to this node's DIGEST-MD5 challenge",
+    [ZK_REFUSAL_USER] = "SASL needs a user that is on and has a password; see ACL SETUSER",
+    [ZK_REFUSAL_PASSWORD] = "its SASL password is wrong",
+    [ZK_REFUSAL_SECRET] =
+        "its password is wrong, or not set up for SASL; run here: ACL SETUSER NAME >PASSWORD",
+    [ZK_REFUSAL_RIGHTS] =
+        "its user is not set up for SASL; run ACL SETUSER NAME >PASSWORD ~/ +zk|read +zk|write",
+    [ZK_REFUSAL_LEVEL] = "SASL needs a password that is set after all nodes are upgraded",
+};
+
+void zk_refuse_login(struct zk_client *z, enum zk_refusal why, struct bytes user)
+{
+    struct session *session = &z->connection->session;
+    struct env *env = z->port->server->env;
+    struct buf who = buf_empty(BUF_UNBOUNDED);
+    buf_printf(&who, "client=%s", session->client.peer);
+    if (user.size > 0) {
+        monitor_append_quoted(" user=", user, NAME_SHOWN_BYTES, &who);
+    }
+    env_log(env,
+            zk_log_level(env, &z->port->refusal_quiet_until_us[why], ENV_LEVEL_WARNING),
+            "ZooKeeper login refused: %s %.*s",
+            refusals[why],
+            (int)who.size,
+            (const char *)who.data);
+    buf_deinit(&who);
+    session_note_failure(session, FAILURE_LOGIN, refusals[why]);
+    session->client.must_close = true;
+}
+
+bool zk_identify_by_certificate(struct zk_client *z)
+{
+    struct buf subject = buf_empty(BUF_UNBOUNDED);
+    bool is_added = tls_conn_subject(z->connection->conn, &subject) &&
+                    znode_auth_id_add(&z->auth_ids, "x509", buf_bytes(&subject));
+    buf_deinit(&subject);
+    return is_added;
+}
 
 bool zk_auth_read(struct bytes body, struct bytes *out_scheme, struct bytes *out_secret)
 {
@@ -14,6 +62,15 @@ bool zk_auth_read(struct bytes body, struct bytes *out_scheme, struct bytes *out
     *out_scheme = jute_bytes(&d);
     *out_secret = jute_bytes(&d);
     return !d.has_failed;
+}
+
+void zk_note_login(struct zk_client *z)
+{
+    z->port->strangers -= z->is_stranger && z->port->strangers > 0 ? 1 : 0;
+    z->is_stranger = false;
+    if (session_has_right(&z->connection->session, TREE_RIGHT_SUPER)) {
+        (void)znode_auth_id_add(&z->auth_ids, "super", bytes_of_text(""));
+    }
 }
 
 /* Only the first login counts, so that all rights of a connection end with one user (ZK-12). */
@@ -30,11 +87,7 @@ bool zk_log_in(struct zk_client *z, struct bytes secret)
     }
     enum admission admission = session_log_in(session, &credentials);
     if (admission == ADMISSION_GRANTED) {
-        z->port->strangers -= z->is_stranger && z->port->strangers > 0 ? 1 : 0;
-        z->is_stranger = false;
-        if (session_has_right(session, TREE_RIGHT_SUPER)) {
-            (void)znode_auth_id_add(&z->auth_ids, "super", bytes_of_text(""));
-        }
+        zk_note_login(z);
     }
     return admission != ADMISSION_WAITS;
 }
@@ -80,7 +133,12 @@ static bool try_packet(struct zk_client *z, struct decoder packet)
     struct bytes scheme;
     struct bytes secret;
     (void)jute_i32(&packet);
-    bool is_digest = jute_i32(&packet) == ZK_AUTH && zk_auth_read(packet.rest, &scheme, &secret) &&
+    int32_t opcode = jute_i32(&packet);
+    if (opcode == ZK_SASL) {
+        z->search.is_overdue = true; /* Its client waits for the answer, so nothing more comes. */
+        return zk_sasl_look_ahead(z, jute_bytes(&packet));
+    }
+    bool is_digest = opcode == ZK_AUTH && zk_auth_read(packet.rest, &scheme, &secret) &&
                      bytes_equal_text(scheme, "digest") && secret.size > 0;
     return !is_digest || zk_log_in(z, secret);
 }
@@ -114,7 +172,7 @@ bool zk_seek_login(struct zk_client *z)
     if (head.has_failed) {
         return await_input(z);
     }
-    if (opcode == ZK_PING || opcode == ZK_CLOSE) {
+    if (opcode == ZK_PING || opcode == ZK_CLOSE || opcode == ZK_SASL) {
         return true; /* They need no login. */
     }
     return opcode == ZK_AUTH ? end_search(z) : search(z, input);

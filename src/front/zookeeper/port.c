@@ -52,6 +52,15 @@ bool zk_port_admit_stranger(struct zk_port *port)
     return has_room;
 }
 
+enum env_level zk_log_level(struct env *env, uint64_t *quiet_until_us, enum env_level level)
+{
+    if (env_now_us(env) < *quiet_until_us) {
+        return ENV_LEVEL_DEBUG;
+    }
+    *quiet_until_us = env_now_us(env) + QUIET_US;
+    return level;
+}
+
 /* The protocol cannot tell a client why it is dropped, so only the log and the doctor can. */
 void zk_note_drop(struct zk_client *z, enum failure_cause cause, struct bytes why)
 {
@@ -59,12 +68,8 @@ void zk_note_drop(struct zk_client *z, enum failure_cause cause, struct bytes wh
     const char *peer = z->connection->session.client.peer;
     server_note_failure(port->server, cause, z->connection->local, peer, why);
     struct env *env = port->server->env;
-    bool is_quiet = env_now_us(env) < port->quiet_until_us;
-    if (!is_quiet) {
-        port->quiet_until_us = env_now_us(env) + QUIET_US;
-    }
     env_log(env,
-            is_quiet ? ENV_LEVEL_DEBUG : ENV_LEVEL_INFO,
+            zk_log_level(env, &port->quiet_until_us, ENV_LEVEL_INFO),
             "ZooKeeper connection dropped: %.*s client=%s",
             (int)why.size,
             (const char *)why.data,

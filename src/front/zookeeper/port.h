@@ -40,6 +40,20 @@ struct zk_latency {
     uint64_t max_us;
 };
 
+/* These are the reasons for which a login ends its connection. */
+enum zk_refusal {
+    ZK_REFUSAL_SCHEME,
+    ZK_REFUSAL_AUTH_IDS,
+    ZK_REFUSAL_MECHANISM,
+    ZK_REFUSAL_TOKEN,
+    ZK_REFUSAL_USER,
+    ZK_REFUSAL_PASSWORD,
+    ZK_REFUSAL_SECRET,
+    ZK_REFUSAL_RIGHTS,
+    ZK_REFUSAL_LEVEL,
+    ZK_REFUSALS,
+};
+
 struct zk_port {
     uint64_t connections;
     struct watches *watches;
@@ -56,6 +70,7 @@ struct zk_port {
     uint64_t strangers; /* new sessions of the current period that no login has followed */
     uint64_t period_end_us;
     uint64_t quiet_until_us; /* No further dropped connection is logged until then. */
+    uint64_t refusal_quiet_until_us[ZK_REFUSALS];
 };
 
 /* Returns NULL if the options name no address. */

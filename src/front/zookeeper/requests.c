@@ -27,9 +27,7 @@ static bool refuse_input(struct zk_client *z, const char *why)
 
 static void note_error(const struct session *session, enum zk_error error)
 {
-    if (error == ZK_AUTH_FAILED) {
-        session_note_failure(session, FAILURE_LOGIN, "its way to log in is not supported");
-    } else if (error == ZK_NO_AUTH && session_is_stranger(session)) {
+    if (error == ZK_NO_AUTH && session_is_stranger(session)) {
         session_note_failure(session, FAILURE_LOGIN, "its password is wrong or missing");
     } else if (error == ZK_NO_AUTH) {
         session_note_failure(session, FAILURE_RIGHTS, "its user may not do that to znodes");
@@ -68,6 +66,12 @@ bool zk_await_cluster(struct zk_client *z)
 
 /* ---- auth ids ------------------------------------------------------------------------------ */
 
+static bool refuse_auth(struct zk_client *z, const struct packet *p, enum zk_refusal why)
+{
+    zk_refuse_login(z, why, (struct bytes){0});
+    return answer(z, p, ZK_AUTH_FAILED);
+}
+
 /* As in ZooKeeper, a wrong password is no error, but just another auth id. */
 static bool take_auth(struct zk_client *z, const struct packet *p)
 {
@@ -76,17 +80,18 @@ static bool take_auth(struct zk_client *z, const struct packet *p)
     if (!zk_auth_read(p->body, &scheme, &secret)) {
         return refuse_input(z, "its login is malformed");
     }
-    if (bytes_equal_text(scheme, "ip")) {
+    if (bytes_equal_text(scheme, "ip") ||
+        (bytes_equal_text(scheme, "x509") && zk_identify_by_certificate(z))) {
         return answer(z, p, ZK_OK);
     }
     if (!bytes_equal_text(scheme, "digest") || secret.data == NULL) {
-        return answer_last(z, p, ZK_AUTH_FAILED);
+        return refuse_auth(z, p, ZK_REFUSAL_SCHEME);
     }
     if (!zk_log_in(z, secret)) {
         return false;
     }
     return znode_auth_id_add_digest(&z->auth_ids, secret) ? answer(z, p, ZK_OK)
-                                                          : answer_last(z, p, ZK_AUTH_FAILED);
+                                                          : refuse_auth(z, p, ZK_REFUSAL_AUTH_IDS);
 }
 
 static bool take_who_am_i(struct zk_client *z, const struct packet *p)
@@ -164,7 +169,7 @@ static bool take_request(struct zk_client *z, struct bytes bytes)
     case ZK_AUTH:
         return take_auth(z, &p);
     case ZK_SASL:
-        return answer_last(z, &p, ZK_AUTH_FAILED);
+        return zk_sasl_take(z, p.xid, p.body);
     case ZK_WHO_AM_I:
         return take_who_am_i(z, &p);
     case ZK_RECONFIG:

@@ -1,9 +1,12 @@
 /* This file changes the users, which are a series in the metadata group. */
+#include "acl/digest_md5.h"
 #include "acl/patches.h"
 #include "acl/restored.h"
 #include "acl/rules.h"
 #include "base/endian.h"
 #include "base/level.h"
+#include "base/scan.h"
+#include "command/admin/tree_rights.h"
 #include "format/loading.h"
 #include "gateway/catalog/internal.h"
 
@@ -311,6 +314,36 @@ static struct user *edit_user(struct change *change, struct bytes name)
                         : users_add(&change->patch, name, (uint64_t)change->version, change->salt);
 }
 
+/* A SASL secret is far weaker than scrypt, so only those get one who may need it (ACL-12). */
+static bool wants_sasl(const struct change *change, const struct user *user)
+{
+    const struct catalog_options *o = &change->routine->catalog->options;
+    return *o->level >= LEVEL_SASL &&
+           tree_rights_expect_sasl(buf_bytes(&user->rights), o->acl->offers_sasl);
+}
+
+/* This follows the rules, because it depends on their result. Their hashes are known by then. */
+static bool add_sasl_secrets(struct change *change, struct user *user)
+{
+    struct catalog_routine *routine = change->routine;
+    for (size_t i = 3; i < routine->arg_count; i++) {
+        struct bytes text = routine->args[i];
+        if (!scan_one(&text, ">")) {
+            continue;
+        }
+        struct digest digest = password_digest(text);
+        struct digest stored;
+        if (!hash(&change->host, &user->salt, &digest, &stored)) {
+            return routine_fail(routine, "ERR the node stops");
+        }
+        struct password *password = user_find_password(user, &stored);
+        if (password != NULL) {
+            password->sasl = digest_md5_secret(buf_bytes(&user->name), text);
+        }
+    }
+    return true;
+}
+
 static bool set_user(struct change *change)
 {
     struct catalog_routine *routine = change->routine;
@@ -331,7 +364,7 @@ static bool set_user(struct change *change)
                           (unsigned)LEVEL_PIPELINES);
         return false;
     }
-    return true;
+    return !wants_sasl(change, user) || add_sasl_secrets(change, user);
 }
 
 void catalog_set_user(struct catalog_routine *routine)
@@ -389,6 +422,10 @@ static bool set_password(struct change *change)
         return routine_fail(change->routine, "ERR the node stops");
     }
     user_set_only_password(user, &stored);
+    if (wants_sasl(change, user)) {
+        user->passwords[0].sasl =
+            digest_md5_secret(buf_bytes(&user->name), change->routine->args[3]);
+    }
     return true;
 }
 

@@ -32,6 +32,14 @@ void session_assume_user(struct session *session, const char *name)
     c->login = is_let_in ? CLIENT_LOGIN_IMPLIED : CLIENT_LOGIN_NONE;
 }
 
+static enum admission refuse_login(struct session *session, struct bytes name)
+{
+    struct verdict v = {.reason = DENIAL_AUTH, .object = bytes_of_text("AUTH")};
+    session_measure(session, session->taken_us);
+    verdict_log(&v, &session->server->facts, &session->client, "toplevel", &name);
+    return ADMISSION_REFUSED;
+}
+
 enum admission session_log_in(struct session *session, const struct credentials *credentials)
 {
     struct server *s = session->server;
@@ -43,13 +51,52 @@ enum admission session_log_in(struct session *session, const struct credentials 
         return ADMISSION_REFUSED;
     }
     if (!credentials_are_right(&s->acl, user, credentials)) {
-        struct verdict v = {.reason = DENIAL_AUTH, .object = bytes_of_text("AUTH")};
-        session_measure(session, session->taken_us);
-        verdict_log(&v, &s->facts, &session->client, "toplevel", &credentials->user);
-        return ADMISSION_REFUSED;
+        return refuse_login(session, credentials->user);
     }
     session->client.user = user;
     session->client.login = CLIENT_LOGIN_PROVED;
+    return ADMISSION_GRANTED;
+}
+
+static const struct sasl_secret *find_secret(const struct user *user,
+                                             const struct digest_md5_token *response)
+{
+    for (size_t i = 0; i < user->password_count; i++) {
+        if (digest_md5_proves(response, &user->passwords[i].sasl)) {
+            return &user->passwords[i].sasl;
+        }
+    }
+    return NULL;
+}
+
+enum admission session_log_in_by_sasl(struct session *session,
+                                      const struct digest_md5_token *response,
+                                      struct sasl_secret *out_secret)
+{
+    const struct acl *acl = &session->server->acl;
+    struct bytes name = response->fields[DIGEST_MD5_USERNAME];
+    struct user *user = users_find(&acl->users, name);
+    if (user == NULL || (user->flags & USER_ON) == 0 || user_is_open(user)) {
+        return refuse_login(session, name);
+    }
+    const struct sasl_secret *secret = find_secret(user, response);
+    if (secret == NULL && bytes_equal_text(name, USER_DEFAULT) &&
+        digest_md5_proves(response, &acl->preset_sasl)) {
+        /* The client knows --requirepass, but that password may have been replaced (ACL-5). */
+        bool is_sure = false;
+        if (session_awaits_hash(session, user, &acl->preset)) {
+            return ADMISSION_WAITS;
+        }
+        secret = acl_knows_password(acl, user, &acl->preset, &is_sure) ? &acl->preset_sasl : NULL;
+    }
+    if (secret == NULL) {
+        return refuse_login(session, name);
+    }
+    if (session->client.login != CLIENT_LOGIN_PROVED) {
+        session->client.user = user;
+        session->client.login = CLIENT_LOGIN_PROVED;
+    }
+    *out_secret = *secret;
     return ADMISSION_GRANTED;
 }
 

@@ -5,6 +5,7 @@
 #ifndef GATEWAY_SESSION_FOREIGN_H
 #define GATEWAY_SESSION_FOREIGN_H
 
+#include "acl/digest_md5.h"
 #include "command/admin/login.h"
 #include "command/admin/tree_rights.h"
 #include "gateway/session/session.h"
@@ -17,11 +18,15 @@ static inline bool session_is_stranger(const struct session *session)
     return session->client.login < CLIENT_LOGIN_IMPLIED;
 }
 
-/* The next four need current users. */
+/* The next five need current users. */
 /* Gives a new session this user without a login, or for NULL the default user if that is open. */
 void session_assume_user(struct session *session, const char *name);
 /* A user that needs no password is refused, because naming it proves nothing. */
 enum admission session_log_in(struct session *session, const struct credentials *credentials);
+/* Gives the secret that the client has proved. A session that has logged in keeps its user. */
+enum admission session_log_in_by_sasl(struct session *session,
+                                      const struct digest_md5_token *response,
+                                      struct sasl_secret *out_secret);
 bool session_has_right(const struct session *session, enum tree_right right);
 /* Does the same for a request, which CLIENT LIST and ACL LOG then show. */
 bool session_use_right(struct session *session, enum tree_right right);

@@ -85,7 +85,7 @@ def test_handshakes_and_bad_input():
     for request, error in [
         (zk.Request(77), zk.UNIMPLEMENTED),
         (zk.Request(1000), zk.UNIMPLEMENTED),
-        (zk.Request(102, zk.sized(b"")), zk.AUTH_FAILED),
+        (zk.Request(zk.SASL, zk.sized(b"ticket")), zk.AUTH_FAILED),
         (zk.auth("x", "unknown"), zk.AUTH_FAILED),
     ]:
         client = zk.Client(port)
