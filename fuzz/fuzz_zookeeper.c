@@ -3,6 +3,7 @@
  * or the connection a close, within the memory budget. Nothing may stay behind, and the node must
  * still serve the next client. The first byte has the modes below.
  */
+#include "acl/digest_md5.h"
 #include "front/zookeeper/port.h"
 #include "node/zookeeper_world.h"
 
@@ -11,6 +12,7 @@ enum mode {
     SHORT_LENGTHS = 2, /* A length is one byte, so that most mutations leave whole packets. */
     TRICKLES = 4,
     HAS_PASSWORD = 8,
+    HAS_SASL = 16, /* In a session, the bytes stand between a challenge and the right response. */
 };
 
 static void widen_lengths(struct bytes input, struct buf *out)
@@ -51,6 +53,32 @@ static void check_replies(const struct caller *c, struct bytes sent)
     }
 }
 
+static void add_token(struct buf *out, struct bytes token)
+{
+    size_t begin = jute_begin_packet(out);
+    jute_put_i32(out, 1);
+    jute_put_i32(out, ZK_SASL);
+    jute_put_bytes(out, token);
+    jute_end_packet(out, begin);
+}
+
+static void add_response(struct caller *c, struct buf *sent)
+{
+    struct digest_md5_client client = {.user = bytes_of_text(USER_DEFAULT)};
+    struct buf scratch = buf_empty(KIB);
+    struct buf response = buf_empty(KIB);
+    client.secret = digest_md5_secret(client.user, bytes_of_text("p"));
+    add_token(&scratch, bytes_of_text(""));
+    say(c, buf_bytes(&scratch));
+    struct decoder d = decoder_of(buf_bytes(&c->got));
+    (void)decode_bytes(&d, 3 * sizeof(int32_t) + sizeof(int64_t));
+    bool is_challenge = digest_md5_respond(&client, jute_bytes(&d), &response, &scratch);
+    ensure(is_challenge);
+    add_token(sent, buf_bytes(&response));
+    buf_deinit(&scratch);
+    buf_deinit(&response);
+}
+
 static void check_memory(void *owner, struct env_conn *reader, uint8_t *data, size_t size)
 {
     (void)reader;
@@ -77,6 +105,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     w->net.tap_owner = &w->node->server;
     if ((data[0] & HAS_SESSION) != 0) {
         caller_open(&c, w, 0);
+        if ((data[0] & HAS_SASL) != 0) {
+            add_response(&c, &sent);
+        }
     } else {
         caller_start(&c, w);
     }

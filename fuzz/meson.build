@@ -22,6 +22,7 @@ fuzz_targets = {
     'rdb': 'migrate',
     'recovery': 'recovery',
     'resp': 'protocol',
+    'sasl': 'node',
     'script': 'sandbox',
     'snapshot': 'snapshot',
     'tls': 'tls',
