@@ -105,6 +105,7 @@ sim_lib = static_library(
         'clients/txn/reply.c',
         'clients/txn/scripts.c',
         'clients/txn/transactions.c',
+        'clients/sasl.c',
         'clients/user_changes.c',
         'clients/users.c',
         'clients/values.c',

@@ -76,7 +76,10 @@ static void on_zk_applied(void *owner,
                           const struct zk_order *order,
                           const struct zk_answer *answer)
 {
-    zk_history_see(&((struct run *)owner)->znodes.history, index, time_ms, order, answer);
+    struct run *r = owner;
+    if (!r->plan.acl_clients.has_sasl) { /* Those clients only log in, and keep no history. */
+        zk_history_see(&r->znodes.history, index, time_ms, order, answer);
+    }
 }
 
 static void draw_plan(struct run *r, enum plan_kind forced)

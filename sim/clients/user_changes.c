@@ -16,7 +16,8 @@ static bool has_level(struct acl_clients *b)
 {
     const struct sim_network *n = b->workload->network;
     unsigned count = 0;
-    while (count < n->machine_count && sim_env_has_level(n->machines[count], LEVEL_USERS)) {
+    unsigned level = b->options.has_sasl ? LEVEL_SASL : LEVEL_USERS;
+    while (count < n->machine_count && sim_env_has_level(n->machines[count], level)) {
         count++;
     }
     b->has_level = b->has_level || count == n->machine_count;
@@ -33,9 +34,10 @@ static void add_change(struct acl_admin *w, struct grant *next, unsigned number)
     if (next->life == 0) {
         *next = (struct grant){number, number, number, true, 0};
         asker_add(&w->asker,
-                  "ACL SETUSER u%u on >p%u +@all -@admin ~{u%u}k0 ~{u%u}k%u",
+                  "ACL SETUSER u%u on >p%u +@all -@admin%s ~{u%u}k0 ~{u%u}k%u",
                   u,
                   number,
+                  w->all->options.has_sasl ? " +zk|read" : "",
                   u,
                   u,
                   number);

@@ -3,6 +3,7 @@
 #include "sim/clients/values.h"
 
 #define PURPOSE_ACL_CLIENTS 1100u /* Each ACL admin and each ACL client has two purposes. */
+#define PURPOSE_SASL_CLIENTS (PURPOSE_ACL_CLIENTS + 2 * (ACL_ADMINS + ACL_CLIENTS + 1))
 #define PATIENCE_US (6 * SECOND_US)
 #define RETRY_US (50 * MS_US)
 #define POP_MS_MAX 3000u
@@ -14,11 +15,15 @@ static void act_later(struct acl_client *c, uint64_t us_max);
 
 /* ---- asking ---------------------------------------------------------------------------------- */
 
+const struct grant *recent_grant(const struct grantee *g, struct prng *p)
+{
+    unsigned recent = MIN(g->count, RECENT);
+    return grantee_last(g) - (prng_chance(p, 500) ? 0 : prng_below(p, recent));
+}
+
 static const struct grant *pick_grant(struct acl_client *c)
 {
-    const struct grantee *g = &c->all->users[c->user];
-    unsigned recent = MIN(g->count, RECENT);
-    return grantee_last(g) - (prng_chance(&c->prng, 500) ? 0 : prng_below(&c->prng, recent));
+    return recent_grant(&c->all->users[c->user], &c->prng);
 }
 
 static void add_auth(struct acl_client *c, const struct grant *grant)
@@ -310,6 +315,9 @@ void acl_clients_deinit(struct acl_clients *b)
     for (unsigned i = 0; i < ACL_CLIENTS; i++) {
         asker_deinit(&b->acl_clients[i].asker);
     }
+    for (unsigned i = 0; i < SASL_CLIENTS; i++) {
+        sasl_client_deinit(&b->sasl_clients[i]);
+    }
     asker_deinit(&b->reader.asker);
 }
 
@@ -321,11 +329,17 @@ void acl_clients_start(struct acl_clients *b)
     for (unsigned i = 0; b->options.is_on && i < ACL_CLIENTS; i++) {
         act_later(&b->acl_clients[i], b->options.think_us_max);
     }
+    for (unsigned i = 0; b->options.has_sasl && i < SASL_CLIENTS; i++) {
+        sasl_client_start(&b->sasl_clients[i], b, PURPOSE_SASL_CLIENTS + i);
+    }
 }
 
 void acl_clients_drain(struct acl_clients *b)
 {
     b->is_draining = true;
+    for (unsigned i = 0; i < SASL_CLIENTS; i++) {
+        sasl_client_stop(&b->sasl_clients[i]);
+    }
     for (unsigned i = 0; i < ACL_ADMINS; i++) {
         b->acl_admins[i].asker.is_patient = true;
     }

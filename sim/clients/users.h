@@ -12,10 +12,12 @@
 
 #define ACL_ADMINS 2u
 #define ACL_CLIENTS 5u
+#define SASL_CLIENTS 4u
 #define BANS 5u
 
 struct acl_clients_options {
     bool is_on;
+    bool has_sasl;
     uint64_t change_gap_us_max;
     uint64_t think_us_max;
     uint64_t begin_us; /* until the ACL admins begin */
@@ -53,6 +55,29 @@ struct acl_client {
     uint64_t login_us; /* when it sent that */
 };
 
+enum sasl_step {
+    SASL_AWAITS_SESSION,
+    SASL_AWAITS_CHALLENGE,
+    SASL_HOLDS_RESPONSE,
+    SASL_AWAITS_VERDICT,
+};
+
+struct sasl_client {
+    struct acl_clients *all;
+    struct prng prng;
+    struct sim_conn *conn; /* NULL if there is none */
+    unsigned node;
+    uint64_t boot;
+    uint64_t plan; /* the tag of the one event that counts */
+    enum sasl_step step;
+    struct buf input;
+    struct buf challenge;
+    struct buf confirmation;
+    unsigned user;
+    struct need need;
+    uint64_t sent_us;
+};
+
 struct acl_clients {
     struct workload *workload;
     struct acl_clients_options options;
@@ -70,6 +95,7 @@ struct acl_clients {
     uint64_t unaware_boots[SIM_NODES_MAX];
     struct acl_admin acl_admins[ACL_ADMINS];
     struct acl_client acl_clients[ACL_CLIENTS];
+    struct sasl_client sasl_clients[SASL_CLIENTS];
     struct acl_client reader;
     unsigned reader_node;
     unsigned steps_left; /* of the reader */
@@ -85,6 +111,12 @@ void acl_clients_drain(struct acl_clients *b);
 /* Tries the last password and the last key of each user, and the last ban, through `node`. */
 void acl_clients_read_all(struct acl_clients *b, unsigned node);
 bool acl_clients_are_idle(const struct acl_clients *b);
+const struct grant *recent_grant(const struct grantee *g, struct prng *p);
+
+/* sasl.c; the last two accept a client that has not started */
+void sasl_client_start(struct sasl_client *c, struct acl_clients *all, uint64_t purpose);
+void sasl_client_stop(struct sasl_client *c);
+void sasl_client_deinit(struct sasl_client *c);
 
 /* user_changes.c */
 void acl_admin_init(struct acl_admin *w, struct acl_clients *all, uint64_t purpose);

@@ -44,4 +44,5 @@ void plan_pick_users(struct plan *plan, struct prng *p)
     plan->acl_clients.change_gap_us_max = prng_between(p, 500, 4000) * MS_US;
     /* In these runs even the very first change meets faults. */
     plan->acl_clients.begin_us = prng_chance(p, 400) ? prng_below(p, FAULTS_US / 4) : 0;
+    plan->env.has_zookeeper = plan->acl_clients.has_sasl = prng_chance(p, 330);
 }
