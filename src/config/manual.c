@@ -339,7 +339,7 @@ static const struct verb verbs[] = {
         .usage = " [FILE.rdb...] [options]",
         .summary = "fills an empty cluster from Redis or ZooKeeper",
         .about = "fills an empty cluster from dumps of Redis or Valkey, or from a running one.\n"
-                 "It also copies the tree of a ZooKeeper.\n"
+                 "It also copies the tree of a ZooKeeper, or a subtree into a tree in use.\n"
                  "What cannot be stored is listed before anything is written.\n",
         .options = options_import_table,
     },

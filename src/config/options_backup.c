@@ -136,6 +136,26 @@ enum status options_blame_source(const char *option, enum status s, struct error
     return s;
 }
 
+/* As in ZooKeeper's connect string, a path follows the last server. */
+static enum status settle_zookeeper(struct options_import *o, struct error *error)
+{
+    size_t size = strcspn(o->zookeeper, "/@");
+    o->top = o->zookeeper[size] != '\0' ? o->zookeeper + size : "/";
+    if (size == 0 || o->top[0] != '/' || o->zookeeper[size - 1] == ':') {
+        return options_refuse(
+            error,
+            "--zookeeper takes servers and a path, as in zk1:2181,zk2:2181/kafka");
+    }
+    struct buf servers = buf_empty(BUF_UNBOUNDED);
+    buf_append(&servers, o->zookeeper, size);
+    buf_append(&servers, "", 1);
+    o->source.connect = (const char *)servers.data;
+    enum status s = options_settle_access(&o->source, error);
+    o->source.connect = o->zookeeper;
+    buf_deinit(&servers);
+    return s == STATUS_OK ? s : options_blame_source("--zookeeper", s, error);
+}
+
 static enum status settle_source(const struct parser *p,
                                  struct options_import *o,
                                  struct error *error)
@@ -162,14 +182,7 @@ static enum status settle_source(const struct parser *p,
         return s == STATUS_OK ? s : options_blame_source("--follow", s, error);
     }
     if (o->zookeeper != NULL && !o->switches) {
-        if (strpbrk(o->zookeeper, "/@") != NULL) {
-            return options_refuse(
-                error,
-                "--zookeeper takes HOST:PORT without a path; the whole tree is copied");
-        }
-        o->source.connect = o->zookeeper;
-        enum status s = options_settle_access(&o->source, error);
-        return s == STATUS_OK ? s : options_blame_source("--zookeeper", s, error);
+        return settle_zookeeper(o, error);
     }
     if (o->switches) {
         return options_refuse(error, "--switch needs --follow");

@@ -64,6 +64,7 @@ struct options_import {
     struct options_paths files;   /* none if the source runs */
     const char *follow;           /* NULL if not given */
     const char *zookeeper;        /* likewise */
+    const char *top;              /* the path behind its servers, or "/" */
     struct options_access source; /* from one of those and the --source-… options */
     bool skips;
     bool switches;

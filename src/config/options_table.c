@@ -663,7 +663,7 @@ const struct option options_import_table[] = {
      .help = "leave out what cannot be stored, instead of stopping."},
     {"--flush", NULL, OPTION_FLAG, offsetof(struct options_import, flushes),
      .help = "first delete all keys, functions, marks and named locks of the cluster, as after a\n"
-             "rehearsal. With --zookeeper, delete its znodes instead."},
+             "rehearsal. With --zookeeper, delete its znodes instead, or those of the subtree."},
     {"--follow", "HOST:PORT", OPTION_TEXT, offsetof(struct options_import, follow),
      .help = "instead of reading files, follow this running Redis as a replica. A URL such as\n"
              "rediss://USER:PASSWORD@HOST:PORT works too."},
@@ -678,7 +678,8 @@ const struct option options_import_table[] = {
     {"--zookeeper", "HOST:PORT", OPTION_TEXT, offsetof(struct options_import, zookeeper),
      .help = "instead of reading files, copy the tree of this ZooKeeper, whose clients must be\n"
              "stopped. Several servers may be listed with commas. The cluster may have keys, but\n"
-             "no znodes."},
+             "no znodes. With a path, as in zk1:2181,zk2:2181/kafka, only that subtree is\n"
+             "copied, and the rest of both trees may be in use."},
     {"--source-tls", NULL, OPTION_FLAG, offsetof(struct options_import, source.is_tls),
      .help = "use TLS with the source."},
     {"--source-cacert", "FILE", OPTION_TLS, offsetof(struct options_import, source.tls),

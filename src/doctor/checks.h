@@ -80,7 +80,7 @@ check_fn check_port_missing, check_address_unusable, check_port_unreachable;
 check_fn check_not_formed, check_majority_lost, check_no_leader, check_loading, check_tree_closed,
     check_node_down, check_node_joining, check_node_silent, check_link_down, check_no_spare,
     check_replica_lags, check_not_joined, check_peer_unreachable, check_second_cluster;
-check_fn check_copies_missing, check_copies_option;
+check_fn check_copies_missing, check_copies_option, check_subtree_closed;
 /* checks_links.c; the second is a part of check_replica_lags. */
 check_fn check_link_full, add_voters_behind_in_time;
 /* checks_machines.c */

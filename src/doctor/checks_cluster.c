@@ -55,13 +55,27 @@ void check_loading(const struct exam *e, struct finding *f)
     }
 }
 
-void check_tree_closed(const struct exam *e, struct finding *f)
+static bool is_importing(const struct exam *e, enum health_import what)
 {
     exam_each(n, e) {
-        if (exam_figure(e, n, HEALTH_ZK_IS_IMPORTING) != 0) {
-            buf_append_text(&f->what, "An import keeps ZooKeeper's tree closed.");
-            return;
+        if ((exam_figure(e, n, HEALTH_ZK_IS_IMPORTING) & what) != 0) {
+            return true;
         }
+    }
+    return false;
+}
+
+void check_tree_closed(const struct exam *e, struct finding *f)
+{
+    if (is_importing(e, HEALTH_IMPORTS_TREE)) {
+        buf_append_text(&f->what, "An import keeps ZooKeeper's tree closed.");
+    }
+}
+
+void check_subtree_closed(const struct exam *e, struct finding *f)
+{
+    if (is_importing(e, HEALTH_IMPORTS_SUBTREE)) {
+        buf_append_text(&f->what, "An import keeps a subtree of ZooKeeper's tree closed.");
     }
 }
 

@@ -57,7 +57,7 @@ enum health_figure {
     HEALTH_ZK_ZNODES,
     HEALTH_ZK_EPHEMERALS,
     HEALTH_ZK_DATA_BYTES,
-    HEALTH_ZK_IS_IMPORTING,
+    HEALTH_ZK_IS_IMPORTING,     /* a sum of enum health_import */
     HEALTH_DISK_EVICTED_KEYS,   /* for short disks, since the start */
     HEALTH_DISK_EVICTED_AGE_MS, /* of the last of them */
     HEALTH_CLOCK_STATE,         /* enum clock_state */
@@ -87,6 +87,11 @@ enum health_figure {
     HEALTH_PORTS, /* a bit for each enum endpoint and enum health_port that it listens for */
     HEALTH_SENTINEL_MAXCLIENTS,
     HEALTH_FIGURE_COUNT
+};
+
+enum health_import {
+    HEALTH_IMPORTS_TREE = 1,
+    HEALTH_IMPORTS_SUBTREE = 2,
 };
 
 /* These ports are not announced. */

@@ -38,5 +38,5 @@ bool znode_change_of(const struct key_change *record, struct znode_change *out_c
         out_change->path = decode_sized(&d);
         out_change->acl = decode_rest(&d);
     }
-    return decoder_is_done(&d) && type <= ZNODE_CHANGE_SESSION;
+    return decoder_is_done(&d) && type <= ZNODE_CHANGE_GAP;
 }

@@ -14,6 +14,7 @@ enum znode_change_type {
     ZNODE_CHANGE_DATA = 3,
     ZNODE_CHANGE_CHILDREN = 4,
     ZNODE_CHANGE_SESSION = 5,
+    ZNODE_CHANGE_GAP = 6, /* From LEVEL_SUBTREES: the changes below the path are not reported. */
 };
 
 struct znode_change {

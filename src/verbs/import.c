@@ -54,7 +54,7 @@ static int run(const struct options_import *o, struct asker *cluster, struct ask
     ensure(failed == 0);
     link_init(&link, cluster, "importing");
     replication_source_init(&source, origin);
-    enum status s = o->zookeeper != NULL ? ensemble_import(&import, origin)
+    enum status s = o->zookeeper != NULL ? ensemble_import(&import, origin, o->top)
                     : o->follow != NULL  ? import_follow(&import, &source.port, o->switches)
                                          : from_files(&import, &o->files);
     progress_end();
@@ -68,7 +68,9 @@ int import_run(struct command_line *line)
     struct asker cluster = {0};
     struct asker origin = {0};
     int exit_status = 0;
-    if (options_parse_import(line, &o) != STATUS_OK) {
+    if (options_parse_import(line, &o) != STATUS_OK ||
+        (o.top != NULL &&
+         import_znodes_check_top(bytes_of_text(o.top), &line->error) != STATUS_OK)) {
         return usage_refuse(&line->error);
     }
     usage_note_repeated(line->repeated);

@@ -15,9 +15,9 @@ static const char *const built_in[ZNODE_BUILT_IN] = {
 };
 static const struct bytes none;
 
-static void note(struct znode_edit *e, enum zk_event event, const struct znode *node)
+void znode_note(struct znode_edit *e, enum zk_event event, const struct znode *node)
 {
-    if (e->rows.call->changed != NULL) {
+    if (e->rows.call->changed != NULL && !znode_is_staged(&e->rows, node->path)) {
         bool is_public = znode_acl_allows(node->acl, none, ZK_MAY_READ);
         buf_append_u32(&e->events, event);
         buf_append_sized(&e->events, node->path);
@@ -94,15 +94,19 @@ static void set_data(struct znode_edit *e, struct znode *node, struct bytes data
     }
 }
 
-static void count_in_ancestors(struct znode_edit *e, struct bytes path, int step)
+/* The counts of a stage end at its top. */
+void znode_count_above(struct znode_edit *e, struct bytes path, int64_t more)
 {
     struct znode ancestor;
-    for (path = znode_path_parent(path); !znode_path_is_root(path);
+    bool is_staged = znode_is_staged(&e->rows, path);
+    e->summary.nodes += is_staged ? 0 : (uint64_t)more;
+    for (path = znode_path_parent(path);
+         is_staged ? znode_is_staged(&e->rows, path) : !znode_path_is_root(path);
          path = znode_path_parent(path)) {
         if (!znode_require(&e->rows, znode_find(&e->rows, path, &ancestor))) {
             return;
         }
-        ancestor.descendants += step;
+        ancestor.descendants += more;
         znode_save(e, &ancestor);
     }
 }
@@ -117,13 +121,12 @@ static void count(struct znode_edit *e, struct znode *parent, const struct znode
         znode_require(&e->rows, change_set(e, ZNODE_ROW_EPHEMERALS, name, node->path, step));
         e->summary.ephemerals += (uint64_t)step;
     }
-    e->summary.nodes += (uint64_t)step;
     e->summary.bytes += (uint64_t)step * node->path.size;
     parent->stat.children += step;
     parent->descendants += znode_path_is_root(parent->path) ? 0 : step;
-    note(e, ZK_EVENT_CHILDREN, parent);
+    znode_note(e, ZK_EVENT_CHILDREN, parent);
     znode_save(e, parent);
-    count_in_ancestors(e, parent->path, step);
+    znode_count_above(e, parent->path, step);
 }
 
 /* ---- changes --------------------------------------------------------------------------------- */
@@ -149,7 +152,7 @@ bool znode_insert(struct znode_edit *e, struct znode *parent, struct znode *node
         return false;
     }
     znode_know_absent(&e->rows, ZNODE_ROW_NODE, node->path);
-    note(e, ZK_EVENT_CREATED, node);
+    znode_note(e, ZK_EVENT_CREATED, node);
     set_data(e, node, data);
     znode_save(e, node);
     count(e, parent, node, 1);
@@ -158,7 +161,7 @@ bool znode_insert(struct znode_edit *e, struct znode *parent, struct znode *node
 
 void znode_update(struct znode_edit *e, struct znode *node, struct bytes data)
 {
-    note(e, ZK_EVENT_DATA, node);
+    znode_note(e, ZK_EVENT_DATA, node);
     set_data(e, node, data);
     znode_save(e, node);
 }
@@ -169,12 +172,25 @@ void znode_remove(struct znode_edit *e, struct znode *parent, struct znode *node
     ensure(bytes_equal(parent->path, znode_path_parent(node->path)));
     znode_require(&e->rows, node->stat.children == 0);
     znode_require(&e->rows, change_set(e, ZNODE_ROW_CHILDREN, parent->path, name, -1));
-    note(e, ZK_EVENT_DELETED, node);
+    znode_note(e, ZK_EVENT_DELETED, node);
     set_due(e, node, 0);
     set_data(e, node, none);
     znode_delete_row(&e->rows, ZNODE_ROW_NODE, node->path);
-    parent->stat.pzxid = (int64_t)e->summary.zxid;
+    if (!znode_is_staged(&e->rows, parent->path)) {
+        parent->stat.pzxid = (int64_t)e->summary.zxid;
+    }
     count(e, parent, node, -1);
+}
+
+void znode_link(struct znode_edit *e, struct znode *parent, const struct znode *node, int step)
+{
+    struct bytes name = znode_path_name(node->path);
+    ensure(bytes_equal(parent->path, znode_path_parent(node->path)));
+    znode_require(&e->rows, change_set(e, ZNODE_ROW_CHILDREN, parent->path, name, step));
+    znode_note(e, step > 0 ? ZK_EVENT_CREATED : ZK_EVENT_DELETED, node);
+    parent->creates += step > 0 ? 1 : 0;
+    parent->stat.pzxid = (int64_t)e->summary.zxid;
+    count(e, parent, node, step);
 }
 
 /* ---- the edit -------------------------------------------------------------------------------- */
@@ -239,6 +255,9 @@ static bool commit(struct znode_edit *e)
     ensure(e->is_changed && !call->has_new_zxid); /* An edit takes one zxid, once. */
     buf_clear(&e->value, SIZE_MAX);
     znode_summary_encode(&e->summary, &e->value);
+    if (e->summary.has_stages) {
+        buf_append_bytes(&e->value, e->rows.stages);
+    }
     znode_put_row(&e->rows, ZNODE_ROW_SUMMARY, none, buf_bytes(&e->value));
     enum status status = e->rows.has_stopped ? STATUS_BUSY : write_set_commit(&e->changes);
     /* The edit has read each key, or knows that it is absent, so only a bad disk fails here. */
@@ -252,7 +271,7 @@ static bool commit(struct znode_edit *e)
         event.event = (enum zk_event)decode_u32(&d);
         event.path = decode_sized(&d);
         event.acl = decode_sized(&d);
-        ensure(!d.has_failed && call->changed != NULL); /* `note` has written it. */
+        ensure(!d.has_failed && call->changed != NULL); /* znode_note has written it. */
         call->changed(call->ctx, &event);
     }
     return true;

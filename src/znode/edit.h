@@ -38,4 +38,13 @@ void znode_save(struct znode_edit *e, struct znode *node);
 /* Deletes a node without children, and saves its parent. */
 void znode_remove(struct znode_edit *e, struct znode *parent, struct znode *node);
 
+/* ---- for subtrees, which come and go as a whole ---------------------------------------------- */
+
+/* Makes a stored node its parent's child if `step` is 1, or undoes that if it is -1. */
+void znode_link(struct znode_edit *e, struct znode *parent, const struct znode *node, int step);
+/* Tells all above the path that it has so many more descendants. */
+void znode_count_above(struct znode_edit *e, struct bytes path, int64_t more);
+/* Notes an event, unless the node is staged. */
+void znode_note(struct znode_edit *e, enum zk_event event, const struct znode *node);
+
 #endif

@@ -3,6 +3,8 @@
 #include "protocol/resp_writer.h"
 #include "znode/acl.h"
 #include "znode/edit.h"
+#include "znode/graft.h"
+#include "znode/path.h"
 #include "znode/request.h"
 
 void znode_step_append(struct buf *out, const struct znode_step *step)
@@ -12,6 +14,7 @@ void znode_step_append(struct buf *out, const struct znode_step *step)
     jute_put_i64(out, (int64_t)step->nodes);
     jute_put_i64(out, (int64_t)step->zxid);
     buf_append_bytes(out, step->multi);
+    buf_append_bytes(out, step->top);
 }
 
 bool znode_step_is(struct bytes bytes, enum znode_step_kind kind)
@@ -20,9 +23,9 @@ bool znode_step_is(struct bytes bytes, enum znode_step_kind kind)
     return jute_i32(&d) == (int32_t)kind;
 }
 
-static struct decoder parts_of(struct bytes multi)
+struct decoder znode_step_parts(const struct znode_step *step)
 {
-    struct decoder d = decoder_of(multi);
+    struct decoder d = decoder_of(step->multi);
     decoder_require(&d, jute_i32(&d) == ZK_MULTI);
     return d;
 }
@@ -34,14 +37,19 @@ bool znode_step_decode(struct bytes bytes, struct znode_step *out_step)
     out_step->run = (uint64_t)jute_i64(&d);
     out_step->nodes = (uint64_t)jute_i64(&d);
     out_step->zxid = (uint64_t)jute_i64(&d);
-    out_step->multi = d.rest;
+    out_step->multi = out_step->top = (struct bytes){0};
     if (d.has_failed || bytes.size > ZNODE_STEP_BYTES_MAX || kind < ZNODE_STEP_BEGIN ||
         kind >= ZNODE_STEP_END || out_step->run == 0 || out_step->zxid > ZNODE_LOADED_ZXID_MAX) {
         return false;
     }
     out_step->kind = (enum znode_step_kind)kind;
-    if (kind == ZNODE_STEP_LOAD || kind == ZNODE_STEP_COMPARE) {
-        d = parts_of(out_step->multi);
+    if (kind == ZNODE_STEP_STAGE || kind == ZNODE_STEP_REPLACE) {
+        out_step->top = d.rest;
+        return znode_stage_is_allowed(out_step->top);
+    }
+    if (kind == ZNODE_STEP_LOAD || kind == ZNODE_STEP_COMPARE || kind == ZNODE_STEP_GRAFT) {
+        out_step->multi = d.rest;
+        d = znode_step_parts(out_step);
         for (struct znode_request part; znode_request_next(&d, &part);) {
             decoder_require(&d, part.opcode == ZK_LOAD);
         }
@@ -85,7 +93,7 @@ static bool begin(struct znode_call *call,
         return answer(reply, NULL);
     }
     if (step->kind == ZNODE_STEP_BEGIN && call->summary.import == 0 &&
-        call->summary.nodes > ZNODE_BUILT_IN) {
+        (call->summary.nodes > ZNODE_BUILT_IN || call->summary.has_stages)) {
         return answer(reply, "NOTEMPTY the cluster has znodes already");
     }
     if (has_sessions) {
@@ -108,10 +116,9 @@ static bool give_up(struct znode_call *call, struct buf *reply)
 static bool load(struct znode_call *call, struct bytes multi, struct buf *reply)
 {
     struct buf results = buf_empty(BUF_UNBOUNDED);
-    call->is_import = true;
     bool is_done = znode_write(call, multi, &results);
     buf_deinit(&results);
-    return is_done && answer(reply, call->has_new_zxid ? NULL : "ERR a znode cannot be stored");
+    return is_done && answer(reply, call->has_new_zxid ? NULL : ZNODE_IMPORT_CANNOT_STORE);
 }
 
 /* A child that is left out counts as deleted, which keeps the sum of cversion and children. */
@@ -139,9 +146,9 @@ static bool is_stored(struct znode_rows *r, const struct znode_request *wanted)
     return is_same;
 }
 
-static bool compare(struct znode_rows *r, struct bytes multi, struct buf *reply)
+static bool compare(struct znode_rows *r, const struct znode_step *step, struct buf *reply)
 {
-    struct decoder d = parts_of(multi);
+    struct decoder d = znode_step_parts(step);
     struct znode_request part;
     bool is_same = true;
     while (is_same && znode_request_next(&d, &part)) {
@@ -161,7 +168,7 @@ static bool open_tree(struct znode_call *call, const struct znode_step *step, st
 {
     ensure(call->summary.import == step->run);
     if (call->summary.nodes != step->nodes) {
-        return answer(reply, "ERR the cluster has another number of znodes than the source");
+        return answer(reply, ZNODE_IMPORT_MISCOUNTS);
     }
     struct znode_edit e;
     znode_edit_begin(&e, call);
@@ -174,14 +181,34 @@ static bool open_tree(struct znode_call *call, const struct znode_step *step, st
 }
 
 /* The command names only the summary. This lets it wait once for all its other rows. */
-static void expect_rows(struct znode_rows *r, struct bytes multi)
+static void expect_rows(struct znode_rows *r, const struct znode_step *step)
 {
-    struct decoder d = parts_of(multi);
+    struct decoder d = znode_step_parts(step);
     for (struct znode_request part; znode_request_next(&d, &part);) {
         if (part.path.size <= LIMIT_ZNODE_PATH_BYTES && znode_spend(r, WORK_SEEK)) {
             znode_expect_row(r, ZNODE_ROW_NODE, part.path);
         }
     }
+}
+
+/* Returns an error unless the run has closed all that the step concerns. */
+static const char *check_run(const struct znode_rows *r, const struct znode_step *step)
+{
+    struct znode_stage stage;
+    if (r->call->summary.import == step->run) {
+        return NULL;
+    }
+    if (step->kind == ZNODE_STEP_OPEN || !znode_stage_of_run(r->stages, step->run, &stage) ||
+        stage.is_clearing) {
+        return ZNODE_IMPORT_IS_OVER;
+    }
+    struct decoder d = znode_step_parts(step);
+    for (struct znode_request part; znode_request_next(&d, &part);) {
+        if (!znode_path_is_within(znode_path_parent(part.path), stage.top)) {
+            return ZNODE_IMPORT_CANNOT_STORE;
+        }
+    }
+    return NULL;
 }
 
 bool znode_import(struct znode_call *call,
@@ -190,27 +217,37 @@ bool znode_import(struct znode_call *call,
                   struct buf *out_reply)
 {
     struct znode_rows r;
+    call->is_import = true;
     znode_rows_open(&r, call, call->view, true);
     bool has_ended = znode_has_row(&r, ZNODE_ROW_IMPORTED, znode_session_name(&step->run));
-    expect_rows(&r, step->multi);
+    expect_rows(&r, step);
     if (r.has_stopped) {
         return false;
     }
+    if (call->summary.import != 0) {
+        call->changed = NULL; /* A closed tree has no watches. */
+    }
     if (step->kind == ZNODE_STEP_ABORT) {
-        return give_up(call, out_reply);
+        return call->summary.has_stages ? znode_graft_step(call, step, out_reply)
+                                        : give_up(call, out_reply);
     }
     if (has_ended) {
-        return answer(out_reply, step->kind == ZNODE_STEP_OPEN ? NULL : "ERR the import has ended");
+        bool is_last = step->kind == ZNODE_STEP_OPEN || step->kind == ZNODE_STEP_GRAFT;
+        return answer(out_reply, is_last ? NULL : "ERR the import has ended");
     }
     if (step->kind == ZNODE_STEP_BEGIN || step->kind == ZNODE_STEP_FLUSH) {
         return begin(call, step, has_sessions, out_reply);
     }
-    if (call->summary.import != step->run) {
-        return answer(out_reply, ZNODE_IMPORT_IS_OVER);
+    if (step->kind >= ZNODE_STEP_STAGE) {
+        return znode_graft_step(call, step, out_reply);
+    }
+    const char *error = check_run(&r, step);
+    if (error != NULL) {
+        return answer(out_reply, error);
     }
     if (step->kind == ZNODE_STEP_OPEN) {
         return open_tree(call, step, out_reply);
     }
     return step->kind == ZNODE_STEP_LOAD ? load(call, step->multi, out_reply)
-                                         : compare(&r, step->multi, out_reply);
+                                         : compare(&r, step, out_reply);
 }

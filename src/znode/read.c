@@ -122,9 +122,9 @@ static enum zk_event missed_event(struct reader *r,
         return ZK_EVENT_DELETED;
     }
     if (vector == ZNODE_DATA_WATCHES) {
-        return node.stat.mzxid > seen ? ZK_EVENT_DATA : ZK_EVENT_NONE;
+        return MAX(node.stat.mzxid, node.staged_zxid) > seen ? ZK_EVENT_DATA : ZK_EVENT_NONE;
     }
-    return node.stat.pzxid > seen ? ZK_EVENT_CHILDREN : ZK_EVENT_NONE;
+    return MAX(node.stat.pzxid, node.staged_zxid) > seen ? ZK_EVENT_CHILDREN : ZK_EVENT_NONE;
 }
 
 static void put_missed_events(struct reader *r, const struct znode_request *q)

@@ -40,6 +40,7 @@ void znode_encode(const struct znode *node, struct buf *out)
         node->descendants,
         node->ttl_ms,
         (int64_t)node->due_ms,
+        node->staged_zxid,
     };
     size_t at = out->size;
     uint32_t mask = 0;
@@ -81,6 +82,7 @@ static bool decode_node(struct bytes value, struct znode *node)
     node->descendants = next_number(&d, &mask);
     node->ttl_ms = next_number(&d, &mask);
     node->due_ms = (uint64_t)next_number(&d, &mask);
+    node->staged_zxid = next_number(&d, &mask);
     node->acl = jute_bytes(&d);
     node->data = jute_bytes(&d);
     s->cversion = (int32_t)(2 * node->creates - (uint32_t)s->children);
@@ -101,7 +103,9 @@ void znode_summary_encode(const struct znode_summary *summary, struct buf *out)
     jute_put_i64(out, (int64_t)summary->offset);
 }
 
-bool znode_summary_decode(struct bytes value, struct znode_summary *out_summary)
+static bool decode_summary(struct bytes value,
+                           struct znode_summary *out_summary,
+                           struct bytes *out_stages)
 {
     struct decoder d = decoder_of(value);
     out_summary->zxid = (uint64_t)jute_i64(&d);
@@ -111,7 +115,18 @@ bool znode_summary_decode(struct bytes value, struct znode_summary *out_summary)
     out_summary->due_ms = (uint64_t)jute_i64(&d);
     out_summary->import = (uint64_t)jute_i64(&d);
     out_summary->offset = (uint64_t)jute_i64(&d);
+    out_summary->has_stages = d.rest.size > 0;
+    *out_stages = d.rest;
+    for (struct znode_stage stage; d.rest.size > 0 && znode_stage_next(&d, &stage);) {
+        decoder_require(&d, stage.top.size <= LIMIT_ZNODE_PATH_BYTES);
+    }
     return decoder_is_done(&d);
+}
+
+bool znode_summary_decode(struct bytes value, struct znode_summary *out_summary)
+{
+    struct bytes stages;
+    return decode_summary(value, out_summary, &stages);
 }
 
 /* ---- reading --------------------------------------------------------------------------------- */
@@ -164,12 +179,14 @@ void znode_rows_open(struct znode_rows *r, struct znode_call *call, struct view 
     r->view = v;
     r->may_wait = may_wait;
     r->has_stopped = false;
+    r->sees_staged = call->is_import;
+    r->stages = (struct bytes){0};
     r->read_bytes = 0;
     call->summary = (struct znode_summary){0};
     call->has_new_zxid = false;
     call->is_unfinished = false;
     if (get_string(r, ZNODE_ROW_SUMMARY, (struct bytes){0}, &value)) {
-        znode_require(r, znode_summary_decode(value, &call->summary));
+        znode_require(r, decode_summary(value, &call->summary, &r->stages));
     }
 }
 
@@ -179,12 +196,26 @@ bool znode_has_row(struct znode_rows *r, enum znode_row row, struct bytes name)
     return get_object(r, znode_key(&r->key, row, name), &object);
 }
 
+/* Of a stage, a client sees at most the top as it was before, without children (ZK-21). */
+static bool show_to_client(const struct znode_rows *r, struct znode *node)
+{
+    struct znode_stage stage;
+    if (!znode_stage_at(r->stages, node->path, &stage)) {
+        return true;
+    }
+    reached("zookeeper: a client asks for a staged znode");
+    node->stat.cversion = node->stat.children = 0;
+    node->descendants = 0;
+    return stage.is_linked && node->path.size == stage.top.size;
+}
+
 bool znode_find(struct znode_rows *r, struct bytes path, struct znode *out_node)
 {
     struct bytes value;
     *out_node = (struct znode){.path = path};
     return path.size <= LIMIT_ZNODE_PATH_BYTES && get_string(r, ZNODE_ROW_NODE, path, &value) &&
-           znode_require(r, decode_node(value, out_node));
+           znode_require(r, decode_node(value, out_node)) &&
+           (r->stages.size == 0 || r->sees_staged || show_to_client(r, out_node));
 }
 
 enum zk_error znode_reach(struct znode_rows *r,
@@ -194,6 +225,9 @@ enum zk_error znode_reach(struct znode_rows *r,
 {
     if (!znode_find(r, path, out_node) || !znode_spend(r, WORK_ITEM * out_node->acl.size)) {
         return ZK_NO_NODE;
+    }
+    if (znode_is_staged(r, path) && (permissions & (ZK_MAY_READ | ZK_MAY_DELETE)) == 0) {
+        return ZK_NO_AUTH;
     }
     return znode_acl_allows(out_node->acl, r->call->auth_ids, permissions) ? ZK_OK : ZK_NO_AUTH;
 }
@@ -209,7 +243,8 @@ struct bytes znode_data(struct znode_rows *r, const struct znode *node)
 
 void znode_open_set(struct znode_rows *r, enum znode_row row, struct bytes name, struct tree *t)
 {
-    ensure(row == ZNODE_ROW_CHILDREN || row == ZNODE_ROW_EPHEMERALS || row == ZNODE_ROW_DUE);
+    ensure(row == ZNODE_ROW_CHILDREN || row == ZNODE_ROW_EPHEMERALS || row == ZNODE_ROW_DUE ||
+           row == ZNODE_ROW_ROSTER);
     struct bytes key = znode_key(&r->key, row, name);
     enum object_type type = row == ZNODE_ROW_DUE ? OBJECT_TYPE_ZSET : OBJECT_TYPE_SET;
     struct object object;

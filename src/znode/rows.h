@@ -7,6 +7,7 @@
 #define ZNODE_ROWS_H
 
 #include "keyspace/tree/tree.h"
+#include "znode/stage.h"
 #include "znode/znode.h"
 
 /* Longer data has a row of its own, so that a new descendant does not rewrite it. */
@@ -20,6 +21,8 @@ enum znode_row {
     ZNODE_ROW_EPHEMERALS = 'e', /* by session: a set of paths */
     ZNODE_ROW_DUE = 't',        /* a sorted set of paths, by the time of their deletion */
     ZNODE_ROW_IMPORTED = 'i',   /* by the run of an import that has ended: an empty string */
+    ZNODE_ROW_GIVEN_UP = 'g',   /* the same for a run that has lost its stage */
+    ZNODE_ROW_ROSTER = 's',     /* the shard's set of sessions: a 0 and the id, big-endian */
     ZNODE_ROW_SUMMARY = 'z',
 };
 
@@ -44,6 +47,7 @@ struct znode {
     int64_t descendants; /* not kept for the root */
     int64_t ttl_ms;      /* 0 for none, or ZNODE_CONTAINER_TTL */
     uint64_t due_ms;     /* its score in ZNODE_ROW_DUE, or 0 */
+    int64_t staged_zxid; /* when it came with a subtree, whose Stats have foreign zxids, or 0 */
     struct bytes acl;
     struct bytes data; /* null if it has a row of its own */
 };
@@ -58,9 +62,17 @@ struct znode_rows {
     struct view *view;
     bool may_wait; /* for a row; a read may not, because it would see two states (STEP-3) */
     bool has_stopped;
+    bool sees_staged;     /* Only imports and sweeps do. */
+    struct bytes stages;  /* the list of stage.h */
     uint64_t read_bytes;  /* of strings and their keys */
     struct znode_key key; /* scratch */
 };
+
+static inline bool znode_is_staged(const struct znode_rows *r, struct bytes path)
+{
+    struct znode_stage stage;
+    return r->stages.size > 0 && znode_stage_at(r->stages, path, &stage);
+}
 
 /* Reads call->summary. */
 void znode_rows_open(struct znode_rows *r, struct znode_call *call, struct view *v, bool may_wait);

@@ -92,6 +92,7 @@ bool znode_sweep(struct znode_call *call)
 {
     struct znode_edit e;
     znode_edit_begin(&e, call);
+    e.rows.sees_staged = true; /* A flushed subtree may have nodes that are due. */
     (void)remove_listed(&e, ZNODE_ROW_DUE, (struct bytes){0}, SWEPT_MAX);
     return znode_edit_end(&e);
 }

@@ -3,6 +3,7 @@
 
 #include "znode/acl.h"
 #include "znode/edit.h"
+#include "znode/load.h"
 #include "znode/path.h"
 #include "znode/reply.h"
 #include "znode/request.h"
@@ -97,6 +98,9 @@ static enum zk_error insert(struct writer *w,
     if (parent->stat.children == INT32_MAX) {
         return ZK_QUOTA_EXCEEDED;
     }
+    if (znode_is_staged(&w->edit.rows, node->path)) {
+        return znode_find(&w->edit.rows, node->path, node) ? ZK_NODE_EXISTS : ZK_NO_AUTH;
+    }
     return znode_insert(&w->edit, parent, node, data) ? ZK_OK : ZK_NODE_EXISTS;
 }
 
@@ -141,6 +145,9 @@ static enum zk_error delete_node(struct writer *w, const struct znode_request *q
     }
     if (node.stat.children > 0) {
         return ZK_NOT_EMPTY;
+    }
+    if (znode_is_staged(r, node.path)) {
+        return ZK_NO_AUTH;
     }
     znode_remove(&w->edit, &parent, &node);
     return ZK_OK;
@@ -190,49 +197,6 @@ static enum zk_error set_acl(struct writer *w, const struct znode_request *q)
     return error;
 }
 
-/* Raises the edit's zxid above an imported one. Returns false if that is out of range. */
-static bool surpass(struct writer *w, int64_t zxid)
-{
-    if ((uint64_t)zxid >= w->edit.summary.zxid) {
-        w->edit.summary.zxid = (uint64_t)zxid + 1;
-    }
-    return (uint64_t)zxid <= ZNODE_LOADED_ZXID_MAX;
-}
-
-static enum zk_error load(struct writer *w, const struct znode_request *q)
-{
-    struct znode_rows *r = &w->edit.rows;
-    struct znode parent;
-    struct znode old;
-    if (!r->call->is_import) {
-        return ZK_NO_AUTH;
-    }
-    if (!znode_path_is_valid(q->path) || q->stat.ephemeral_owner != 0 ||
-        !surpass(w, q->stat.czxid) || !surpass(w, q->stat.mzxid) || !surpass(w, q->stat.pzxid)) {
-        return ZK_BAD_ARGUMENTS;
-    }
-    if (!resolve_acl(w, q)) {
-        return ZK_INVALID_ACL;
-    }
-    bool is_there = znode_find(r, q->path, &old);
-    struct znode node = old;
-    node.stat = q->stat;
-    node.stat.children = old.stat.children;
-    node.stat.data_length = old.stat.data_length;
-    node.creates = ((uint32_t)q->stat.cversion + (uint32_t)q->stat.children) / 2;
-    node.ttl_ms = 0;
-    node.acl = w->acl.size > 0 ? q->acl : (struct bytes){0}; /* Repetitions are imported too. */
-    if (!is_there) {
-        bool has_parent = znode_find(r, znode_path_parent(q->path), &parent);
-        return has_parent ? insert(w, &parent, &node, q->data) : ZK_NO_NODE;
-    }
-    if (old.stat.ephemeral_owner != 0) {
-        return ZK_NODE_EXISTS;
-    }
-    znode_update(&w->edit, &node, q->data);
-    return ZK_OK;
-}
-
 /* Runs a request or a part, and appends the body that a reply to `opcode` has. */
 static enum zk_error run(struct writer *w, const struct znode_request *q, int32_t opcode)
 {
@@ -252,7 +216,7 @@ static enum zk_error run(struct writer *w, const struct znode_request *q, int32_
     case ZK_CHECK:
         return check(w, q, ZK_MAY_READ, &node);
     case ZK_LOAD:
-        return load(w, q);
+        return znode_load(&w->edit, q);
     default:
         return ZK_UNIMPLEMENTED;
     }

@@ -12,7 +12,7 @@
 #include "keyspace/view.h"
 #include "protocol/jute.h"
 
-/* All keys start with this tag of slot 0, and a letter. The room uses n, d, c, e, t, i and z. */
+/* All keys start with this tag of slot 0, and a letter of enum znode_row. */
 #define ZNODE_KEY_TAG "{06S}"
 #define ZNODE_SUMMARY_KEY ZNODE_KEY_TAG "z"
 /* The first operation that writes makes /, /zookeeper, /zookeeper/config and /zookeeper/quota. */
@@ -33,6 +33,7 @@ struct znode_summary {
     uint64_t due_ms; /* when znode_sweep next has something to do, or 0 */
     uint64_t import; /* the import that is filling the tree, or 0 */
     uint64_t offset; /* by how much an import has put the zxids ahead of zxid_min (ZK-5) */
+    bool has_stages; /* Subtrees are being imported. Their znodes count only in `bytes`. */
 };
 
 /* Decodes the value of ZNODE_SUMMARY_KEY, which is also the body of the reply to ZK_SUMMARY. */
@@ -40,6 +41,9 @@ MUST_CHECK bool znode_summary_decode(struct bytes value, struct znode_summary *o
 
 /* Returns true for the one key that each node has. */
 bool znode_is_key_of_node(struct bytes key);
+
+/* This stands for the events of all znodes below its path, which are too many to report (ZK-22). */
+#define ZNODE_EVENT_GAP 6
 
 /* This is what a watch on the path would tell. Its bytes are borrowed for the call. */
 struct znode_event {

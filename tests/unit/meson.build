@@ -115,7 +115,7 @@ unit_tests = {
         'vm',
     ],
     'keyspace': ['deletions', 'effects', 'finding', 'page_formats', 'pages', 'string', 'tree', 'type'],
-    'znode': ['acl', 'limits', 'path', 'znode'],
+    'znode': ['acl', 'limits', 'path', 'subtree', 'znode'],
     'command': [
         'bitfield',
         'bitmap',

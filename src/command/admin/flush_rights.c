@@ -45,7 +45,8 @@ void flush_rights_judge(struct bytes rights,
     if (arg_count < 4) {
         return;
     }
-    if (c->id == COMMAND_ID_ZNODES && znode_step_is(args[3], ZNODE_STEP_FLUSH)) {
+    if (c->id == COMMAND_ID_ZNODES &&
+        (znode_step_is(args[3], ZNODE_STEP_FLUSH) || znode_step_is(args[3], ZNODE_STEP_REPLACE))) {
         require_tree(v, rights);
     } else if (c->preparation == PREPARE_LOAD && bytes_equal_nocase(args[2], "flush")) {
         require_data(v, rights);

@@ -239,6 +239,30 @@ static void on_gap(struct notify_reader *reader)
     }
 }
 
+static bool watches_below(const struct watcher *w, struct bytes top)
+{
+    list_each(link, &w->bindings) {
+        const struct watch_binding *m = container_of(link, struct watch_binding, watcher_link);
+        struct bytes path = bytes_of(m->path->path, m->path->size);
+        if (path.size > top.size ? znode_path_is_within(path, top)
+                                 : m->is_recursive && znode_path_is_within(top, path)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The gap of a subtree leaves the clients of other applications alone (ZK-22). */
+static void on_gap_below(struct watches *all, const struct znode_change *c)
+{
+    list_each(link, &all->watchers) {
+        struct watcher *w = container_of(link, struct watcher, link);
+        if (c->zxid > w->zxid && watches_below(w, c->path)) {
+            watcher_lose(w);
+        }
+    }
+}
+
 static uint64_t on_changed(struct notify_reader *reader, const struct key_change *record)
 {
     struct watches *all = container_of(reader, struct watches, reader);
@@ -249,6 +273,8 @@ static uint64_t on_changed(struct notify_reader *reader, const struct key_change
         all->zxid = c.zxid;
     } else if (c.type == ZNODE_CHANGE_SESSION) {
         all->options.session_changed(all->options.owner, c.session, c.version);
+    } else if (c.type == ZNODE_CHANGE_GAP) {
+        on_gap_below(all, &c);
     } else if (all->paths.count > 0) {
         return offer_to_all(all, &c);
     }

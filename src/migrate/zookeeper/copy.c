@@ -31,6 +31,11 @@ struct copy {
     struct client_link *link;
     struct walker walker;
     struct znode_step step; /* Its kind is 0 in the first walk. */
+    struct bytes top;
+    bool is_subtree;
+    /* The top of a subtree is sent only with the last step, so it is compared here. */
+    struct buf top_part;
+    struct buf top_acl;
     struct buf batch;
     struct buf scratch;
     /* The steps from `answered` to `queued` lie in a ring. This connection has those before `sent`.
@@ -94,20 +99,29 @@ static enum status persist(struct client_link *l, enum status (*run)(void *conte
     return client_persist(&retry, run, context);
 }
 
-static enum status ask(struct client_link *l, const struct znode_step *step, struct client_reply *r)
+/* Repeats the step while it has more to drop. NOT_FOUND means that it has had nothing to do. */
+static enum status ask(struct client_link *l, const struct znode_step *step)
 {
     struct buf encoded = buf_empty(BUF_UNBOUNDED);
+    struct client_reply reply = {0};
+    bool has_worked = false;
+    enum status s = STATUS_OK;
     znode_step_append(&encoded, step);
-    enum status s = persist(l, send_step, &(struct request){l, r, buf_bytes(&encoded)});
+    for (bool has_more = true; has_more;) {
+        s = persist(l, send_step, &(struct request){l, &reply, buf_bytes(&encoded)});
+        bool is_taken = s == STATUS_OK && reply.value.type == RESP_TYPE_SIMPLE;
+        has_more = is_taken && bytes_equal_text(reply.value.text, ZNODE_STEP_HAS_MORE);
+        has_worked = has_worked || is_taken;
+    }
     buf_deinit(&encoded);
-    return s;
+    return s == STATUS_OK && !has_worked ? STATUS_NOT_FOUND : s;
 }
 
 static enum status refuse_change(struct copy *c, struct bytes path)
 {
     return error_set(&c->link->error,
                      STATUS_INVALID,
-                     "%s has changed during the import; stop ZooKeeper's clients",
+                     "%s has changed during the import; stop the clients that use it",
                      shown(c, path));
 }
 
@@ -165,11 +179,7 @@ static enum status take_step(struct copy *c, enum znode_step_kind kind)
     c->step.multi = buf_bytes(&c->batch);
     buf_init(encoded, BUF_UNBOUNDED);
     znode_step_append(encoded, &c->step);
-    enum status s = persist(c->link, exchange, c);
-    if (client_last_error(c->link, s) == CLIENT_LOADING) {
-        return error_set(&c->link->error, s, "a restore or an import from Redis has to end first");
-    }
-    return s;
+    return persist(c->link, exchange, c);
 }
 
 static enum status send_batch(struct copy *c)
@@ -181,16 +191,21 @@ static enum status send_batch(struct copy *c)
     return s;
 }
 
+static void put_part(struct buf *out, const struct walked *node)
+{
+    jute_put_part(out, ZK_LOAD, ZK_OK);
+    jute_put_bytes(out, node->path);
+    jute_put_nullable(out, node->data);
+    buf_append_bytes(out, node->acl);
+    jute_put_stat(out, &node->stat);
+}
+
 static enum status add_to_batch(struct copy *c, const struct walked *node)
 {
     if (c->batch.size == 0) {
         jute_put_i32(&c->batch, ZK_MULTI);
     }
-    jute_put_part(&c->batch, ZK_LOAD, ZK_OK);
-    jute_put_bytes(&c->batch, node->path);
-    jute_put_nullable(&c->batch, node->data);
-    buf_append_bytes(&c->batch, node->acl);
-    jute_put_stat(&c->batch, &node->stat);
+    put_part(&c->batch, node);
     for (size_t i = 0; i < node->path.size; i++) {
         c->batch_names += node->path.data[i] == '/';
     }
@@ -240,7 +255,7 @@ static const char *obstacle_of(struct copy *c, const struct walked *node)
 
 static enum status leave_out(struct copy *c, struct bytes path, const char *obstacle)
 {
-    if (znode_is_built_in(path)) {
+    if (znode_is_built_in(path) || path.size == c->top.size) {
         return error_set(&c->link->error, STATUS_INVALID, "%s %s", shown(c, path), obstacle);
     }
     if (c->step.kind == 0) {
@@ -249,6 +264,19 @@ static enum status leave_out(struct copy *c, struct bytes path, const char *obst
     c->obstacles++;
     c->left_out += UINT64_C(1) + crc32c(0, path.data, path.size);
     return STATUS_NOT_FOUND;
+}
+
+static enum status keep_top(struct copy *c, const struct walked *node)
+{
+    if (c->step.kind == ZNODE_STEP_LOAD) {
+        put_part(&c->top_part, node);
+        buf_append_bytes(&c->top_acl, node->acl);
+        return STATUS_OK;
+    }
+    buf_clear(&c->scratch, SIZE_MAX);
+    put_part(&c->scratch, node);
+    bool is_same = bytes_equal(buf_bytes(&c->scratch), buf_bytes(&c->top_part));
+    return is_same ? STATUS_OK : refuse_change(c, node->path);
 }
 
 static enum status on_node(void *ctx, const struct walked *node)
@@ -261,6 +289,16 @@ static enum status on_node(void *ctx, const struct walked *node)
     if (is_quota || bytes_equal_text(node->path, "/zookeeper/config")) {
         return STATUS_NOT_FOUND;
     }
+    bool is_top = c->is_subtree && node->path.size == c->top.size;
+    if (node->error == ZK_NO_NODE && is_top) {
+        return error_set(&c->link->error,
+                         STATUS_INVALID,
+                         "%s does not exist in the source%s",
+                         shown(c, node->path),
+                         memchr(c->top.data, ',', c->top.size) != NULL
+                             ? "; give one path, behind the last server"
+                             : "");
+    }
     if (node->error == ZK_NO_NODE) {
         return refuse_change(c, node->path);
     }
@@ -271,14 +309,36 @@ static enum status on_node(void *ctx, const struct walked *node)
     c->step.nodes++;
     c->bytes += node->path.size + node->data.size;
     c->link->progress(c->link, c->bytes, 3 * c->bytes_each);
-    return c->step.kind != 0 ? add_to_batch(c, node) : STATUS_OK;
+    if (c->step.kind == 0) {
+        return STATUS_OK;
+    }
+    return is_top ? keep_top(c, node) : add_to_batch(c, node);
+}
+
+/* Ancestors belong to other applications too, so they may change, and are no obstacles. */
+static enum status on_ancestor(void *ctx, const struct walked *node)
+{
+    struct copy *c = ctx;
+    struct walked made = *node;
+    if (obstacle_of(c, node) != NULL) {
+        made =
+            (struct walked){node->path, .data = bytes_of_text(""), .acl = buf_bytes(&c->top_acl)};
+        note(c,
+             "%s cannot be copied; if the cluster lacks it, it gets the ACL of the subtree",
+             shown(c, node->path));
+    } else if (c->batch.size + made.data.size > BATCH_BYTES && made.data.size > 0) {
+        made.data.size = 0;
+        note(c, "%s is large; if the cluster lacks it, it gets no data", shown(c, node->path));
+    }
+    put_part(&c->batch, &made);
+    return STATUS_NOT_FOUND;
 }
 
 /* ---- the whole ------------------------------------------------------------------------------- */
 
 static enum status survey(struct copy *c)
 {
-    enum status s = walker_run(&c->walker, on_node, c);
+    enum status s = walker_run(&c->walker, c->top, on_node, c);
     c->bytes_each = c->bytes;
     if (s != STATUS_OK || c->obstacles == 0 || c->options->skips) {
         return s;
@@ -295,9 +355,9 @@ static enum status walk(struct copy *c, enum znode_step_kind kind)
     uint64_t listed = c->left_out;
     c->left_out = 0;
     c->step.kind = kind;
-    c->step.nodes = OWN_NODES;
+    c->step.nodes = c->is_subtree ? 0 : OWN_NODES;
     c->awaits_all = false;
-    enum status s = walker_run(&c->walker, on_node, c);
+    enum status s = walker_run(&c->walker, c->top, on_node, c);
     s = s == STATUS_OK && c->batch.size > 0 ? send_batch(c) : s;
     c->awaits_all = true; /* The tree must not open while a comparison may still fail (ZK-18). */
     s = s == STATUS_OK ? persist(c->link, exchange, c) : s;
@@ -305,46 +365,112 @@ static enum status walk(struct copy *c, enum znode_step_kind kind)
                                                    : refuse_change(c, bytes_of_text("the tree"));
 }
 
+static enum status explain_refusal(struct copy *c, enum status s)
+{
+    struct error *error = &c->link->error;
+    enum client_error kind = client_last_error(c->link, s);
+    if (kind == CLIENT_LOADING) {
+        return error_set(error, s, "a restore or an import from Redis has to end first");
+    }
+    if (kind == CLIENT_SYNTAX) {
+        return error_set(error,
+                         s,
+                         "%s works once all nodes are upgraded",
+                         c->is_subtree ? "the import of a subtree" : "--flush");
+    }
+    if (kind == CLIENT_NOT_EMPTY && !c->is_subtree) {
+        note(c, "a tree that is in use can take a subtree, as in --zookeeper HOST:PORT/PATH");
+    }
+    return kind == CLIENT_NOT_EMPTY
+               ? error_advise(error, s, backup_flush_advice(c->options->flushes))
+               : s;
+}
+
 static enum status close_tree(struct copy *c)
 {
     bool flushes = c->options->flushes;
-    enum status s = take_step(c, flushes ? ZNODE_STEP_FLUSH : ZNODE_STEP_BEGIN);
-    enum client_error kind = client_last_error(c->link, s);
-    if (kind == CLIENT_NOT_EMPTY) {
-        return error_advise(&c->link->error, s, backup_flush_advice(flushes));
+    struct znode_step step = {flushes ? ZNODE_STEP_FLUSH : ZNODE_STEP_BEGIN, .run = c->step.run};
+    if (c->is_subtree) {
+        step.kind = flushes ? ZNODE_STEP_REPLACE : ZNODE_STEP_STAGE;
+        step.top = c->top;
     }
-    if (flushes && kind == CLIENT_BAD_COMMAND) {
-        return error_advise(&c->link->error, s, "--flush works once all nodes are upgraded");
-    }
+    enum status s = ask(c->link, &step);
     if (flushes && s == STATUS_OK) {
-        note(c, "--flush has deleted all znodes of the cluster");
+        note(c,
+             "--flush has deleted all znodes of the cluster%s%s",
+             c->is_subtree ? " within " : "",
+             shown(c, step.top));
     }
-    return s;
+    return s == STATUS_NOT_FOUND ? client_refuse_reply(c->link) : explain_refusal(c, s);
+}
+
+static enum status graft(struct copy *c)
+{
+    enum status s = STATUS_OK;
+    jute_put_i32(&c->batch, ZK_MULTI);
+    for (size_t size = 1; size < c->top.size && s == STATUS_OK; size++) {
+        if (c->top.data[size] == '/') {
+            s = walker_run(&c->walker, bytes_of(c->top.data, size), on_ancestor, c);
+        }
+    }
+    buf_append_bytes(&c->batch, buf_bytes(&c->top_part));
+    jute_put_parts_end(&c->batch);
+    return s == STATUS_OK ? take_step(c, ZNODE_STEP_GRAFT) : s;
 }
 
 static enum status fill(struct copy *c)
 {
     enum status s = walk(c, ZNODE_STEP_LOAD);
     s = s == STATUS_OK ? walk(c, ZNODE_STEP_COMPARE) : s;
-    s = s == STATUS_OK ? take_step(c, ZNODE_STEP_OPEN) : s;
     if (s == STATUS_OK) {
+        s = c->is_subtree ? graft(c) : take_step(c, ZNODE_STEP_OPEN);
+    }
+    const char *what = c->is_subtree ? shown(c, c->top) : "the tree";
+    bool may_be_open = c->step.kind == ZNODE_STEP_OPEN || c->step.kind == ZNODE_STEP_GRAFT;
+    if (s == STATUS_OK && c->is_subtree) {
+        note(c,
+             "imported and compared %" PRIu64 " znodes; all clients of %s must move together",
+             c->step.nodes,
+             what);
+    } else if (s == STATUS_OK) {
         note(c,
              "imported and compared %" PRIu64 " znodes; stop ZooKeeper before its clients move",
              c->step.nodes);
-    } else if (c->step.kind == ZNODE_STEP_OPEN && s != STATUS_INVALID) {
-        note(c, "all is imported and compared; `dougong doctor` says if the tree is still closed");
+    } else if (may_be_open && s != STATUS_INVALID) {
+        note(c, "all is imported and compared; `dougong doctor` says if %s is still closed", what);
     } else if (client_last_error(c->link, s) != CLIENT_IMPORT_OVER) {
-        note(c, "the tree stays closed: run this again, or give up with `dougong restore --abort`");
+        note(c, "%s stays closed: run this again, or give up with `dougong restore --abort`", what);
     }
     return s;
+}
+
+enum status import_znodes_check_top(struct bytes top, struct error *error)
+{
+    if (!znode_path_is_valid(top)) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "the path in --zookeeper is not valid; write it like /apps/kafka, without "
+                         "a slash at its end");
+    }
+    if (!znode_path_is_root(top) && !znode_stage_is_allowed(top)) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "/zookeeper describes the ensemble itself, so it cannot be imported");
+    }
+    return STATUS_OK;
 }
 
 enum status import_znodes(const struct import_options *o, struct walk_source *source)
 {
     struct copy c = {.options = o, .link = o->link, .step.run = o->run | 1, .awaits_all = true};
+    c.top = source->top;
+    c.is_subtree = !znode_path_is_root(c.top);
+    ensure(!c.is_subtree || znode_stage_is_allowed(c.top));
     recall_steps(&c);
     walker_init(&c.walker, source, c.link);
-    buf_init(&c.batch, ZNODE_STEP_BYTES_MAX);
+    buf_init(&c.top_part, BUF_UNBOUNDED);
+    buf_init(&c.top_acl, BUF_UNBOUNDED);
+    buf_init(&c.batch, BUF_UNBOUNDED);
     buf_init(&c.scratch, BUF_UNBOUNDED);
     enum status s = c.link->connect(c.link);
     s = s == STATUS_OK ? walker_connect(&c.walker) : s;
@@ -355,6 +481,8 @@ enum status import_znodes(const struct import_options *o, struct walk_source *so
         buf_deinit(&c.steps[c.answered % STEPS_MAX].encoded);
     }
     walker_deinit(&c.walker);
+    buf_deinit(&c.top_part);
+    buf_deinit(&c.top_acl);
     buf_deinit(&c.batch);
     buf_deinit(&c.scratch);
     return s;
@@ -371,9 +499,11 @@ enum status import_znodes_abort(struct client_link *link)
         loading_report_decode(&d, &report);
     }
     if (report.keys[DATABASE_ZNODES] > 0) {
-        s = ask(link, &(struct znode_step){ZNODE_STEP_ABORT, .run = 1}, &reply);
+        s = ask(link, &(struct znode_step){ZNODE_STEP_ABORT, .run = 1});
+    } else if (s == STATUS_OK) {
+        s = STATUS_NOT_FOUND;
     }
-    if (s == STATUS_OK && reply.value.type != RESP_TYPE_SIMPLE) {
+    if (s == STATUS_NOT_FOUND) {
         return error_set(&link->error, STATUS_NOT_FOUND, "the cluster has no load to give up");
     }
     return s;

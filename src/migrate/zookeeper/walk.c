@@ -223,10 +223,10 @@ static enum status visit(struct walker *w, walk_fn fn, void *ctx)
     return s == STATUS_NOT_FOUND ? STATUS_OK : s;
 }
 
-enum status walker_run(struct walker *w, walk_fn fn, void *ctx)
+enum status walker_run(struct walker *w, struct bytes top, walk_fn fn, void *ctx)
 {
     enum status s = STATUS_OK;
-    push(w, bytes_of_text("/"), bytes_of_text(""));
+    push(w, znode_path_parent(top), znode_path_name(top));
     while (s == STATUS_OK && w->open.size + w->stack.size > 0) {
         if (w->open.size == 0) {
             fill_window(w);

@@ -1,4 +1,4 @@
-/* A walker is a client of a ZooKeeper that reads its whole tree, and survives lost connections. */
+/* A walker is a client of a ZooKeeper that reads a subtree, and survives lost connections. */
 #ifndef MIGRATE_ZOOKEEPER_WALK_H
 #define MIGRATE_ZOOKEEPER_WALK_H
 
@@ -20,6 +20,7 @@ struct walk_source {
     enum status (*read)(struct walk_source *s, size_t size, struct bytes *out_bytes);
     struct bytes login; /* user:password for a digest, or nothing */
     uint32_t servers;
+    struct bytes top; /* the path of what is to be copied */
 };
 
 /* Its bytes are borrowed for the call. After an error, only the path is valid. */
@@ -56,6 +57,6 @@ void walker_deinit(struct walker *w);
 /* Tries each server once, because a wrong address is no reason to wait. */
 MUST_CHECK enum status walker_connect(struct walker *w);
 /* Visits each node after its parent. Memory grows with the lists of children, not with the data. */
-MUST_CHECK enum status walker_run(struct walker *w, walk_fn fn, void *ctx);
+MUST_CHECK enum status walker_run(struct walker *w, struct bytes top, walk_fn fn, void *ctx);
 
 #endif

@@ -171,7 +171,8 @@ static void note_zookeeper(struct node *node, uint64_t *figures)
     figures[HEALTH_ZK_ZNODES] = r.zookeeper.tree.nodes;
     figures[HEALTH_ZK_EPHEMERALS] = r.zookeeper.tree.ephemerals;
     figures[HEALTH_ZK_DATA_BYTES] = r.zookeeper.tree.bytes;
-    figures[HEALTH_ZK_IS_IMPORTING] = r.zookeeper.tree.import != 0;
+    figures[HEALTH_ZK_IS_IMPORTING] = (r.zookeeper.tree.import != 0 ? HEALTH_IMPORTS_TREE : 0u) +
+                                      (r.zookeeper.tree.has_stages ? HEALTH_IMPORTS_SUBTREE : 0u);
 }
 
 static void note_blocking(const struct node *node, uint64_t *figures)

@@ -27,7 +27,7 @@ bool shard_znodes_obstruct(const struct shard *s,
         }
         view_select(view, 0);
     }
-    *out_obstructs = call.summary.import != 0 ||
+    *out_obstructs = call.summary.import != 0 || call.summary.has_stages ||
                      (loading_is_restore(order) && call.summary.nodes > ZNODE_BUILT_IN);
     return true;
 }

@@ -40,7 +40,9 @@ static enum status read_bytes(struct walk_source *port, size_t size, struct byte
     return s == STATUS_OK ? s : options_blame_source("--zookeeper", s, e->error);
 }
 
-enum status ensemble_import(const struct import_options *import, struct asker *servers)
+enum status ensemble_import(const struct import_options *import,
+                            struct asker *servers,
+                            const char *top)
 {
     struct ensemble e = {
         .port = {connect_next, send_bytes, read_bytes, .servers = servers->nodes->count},
@@ -54,6 +56,7 @@ enum status ensemble_import(const struct import_options *import, struct asker *s
     if (servers->user != NULL) {
         buf_printf(&login, "%s:%s", servers->user, servers->password);
     }
+    e.port.top = bytes_of_text(top);
     e.port.login = buf_bytes(&login);
     enum status s = import_znodes(import, &e.port);
     remote_close(e.remote);

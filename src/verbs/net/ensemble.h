@@ -5,6 +5,8 @@
 #include "migrate/zookeeper/copy.h"
 #include "verbs/net/ask.h"
 
-MUST_CHECK enum status ensemble_import(const struct import_options *import, struct asker *servers);
+MUST_CHECK enum status ensemble_import(const struct import_options *import,
+                                       struct asker *servers,
+                                       const char *top);
 
 #endif

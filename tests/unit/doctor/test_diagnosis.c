@@ -173,6 +173,7 @@ TEST(a_figure_is_a_finding_from_its_threshold_on)
         {0, HEALTH_DISK_EVICTED_KEYS, 0, 1, "1 disk-eviction"},
         {0, HEALTH_IS_OUT_OF_MEMORY, 0, 1, "2 maxmemory-reached"},
         {0, HEALTH_ZK_IS_IMPORTING, 0, 1, "2 tree-closed"},
+        {0, HEALTH_ZK_IS_IMPORTING, 0, HEALTH_IMPORTS_SUBTREE, "1 subtree-closed"},
         {0, HEALTH_HAS_RIVAL, 0, 1, "1 second-cluster"},
         {0, HEALTH_IS_RIVAL_SERVING, 0, 1, "2 second-cluster"},
         {0, HEALTH_IS_UNREACHABLE, 0, 1, "1 peer-unreachable"},

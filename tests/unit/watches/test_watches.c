@@ -225,6 +225,30 @@ TEST(a_gap_loses_a_watcher_once_it_has_asked_for_a_watch)
     stop(w, "");
 }
 
+TEST(the_gap_of_a_subtree_loses_only_those_who_watch_below_its_top)
+{
+    static const struct {
+        const char *path;
+        int32_t is_recursive;
+        bool is_lost;
+    } cases[] = {
+        {"/", 1, true},
+        {"/a/b", 1, true},
+        {"/a/b/c", 0, true},
+        {"/a", 0, false},
+        {"/a/b", 0, false},
+        {"/a/bb", 1, false},
+        {"/b", 1, false},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct world *w = start();
+        CHECK(ask(w, ZK_ADD_WATCH, cases[i].path, cases[i].is_recursive) && answer(w, 1, 0));
+        change(w, 2, ZNODE_CHANGE_GAP, "/a/b");
+        CHECK_EQ(w->watcher.is_lost, cases[i].is_lost);
+        stop(w, "(0) ");
+    }
+}
+
 TEST(held_events_have_a_limit)
 {
     static char path[4000] = "/";

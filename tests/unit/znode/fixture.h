@@ -96,7 +96,7 @@ static inline void fixture_changed(void *ctx, const struct znode_event *event)
 {
     (void)ctx;
     CHECK_EQ(event->zxid, f.call.summary.zxid);
-    buf_append(&f.events, &"?+-=#"[event->event], 1);
+    buf_append(&f.events, &"?+-=#?*"[event->event], 1);
     buf_append_bytes(&f.events, event->path);
     buf_append_text(&f.events, event->acl.size > 0 ? "! " : " ");
 }
