@@ -551,6 +551,7 @@ static const char *const content_labels[RUN_CONTENT_COUNT] = {
     [RUN_ZNODES_COLD] = " cold",
     [RUN_ZNODES_FLUSHED] = " flushes",
     [RUN_ZNODES_EVICTED] = " evictions",
+    [RUN_ZNODES_IMPORTED] = " imports",
     [RUN_ZNODES_FULL] = " full_disks",
     [RUN_ZNODES_UPGRADED] = " upgraded",
     [RUN_BACKUPS] = "\nruns with backups: backups",

@@ -103,6 +103,7 @@ enum run_content {
     RUN_ZNODES_COLD,
     RUN_ZNODES_FLUSHED,
     RUN_ZNODES_EVICTED,
+    RUN_ZNODES_IMPORTED,
     RUN_ZNODES_FULL,
     RUN_ZNODES_UPGRADED,
     RUN_BACKUPS,        /* A backup has succeeded although a fault struck meanwhile. */

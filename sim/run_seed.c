@@ -380,6 +380,7 @@ static void note_znodes(const struct run *r, bool out_contains[RUN_CONTENT_COUNT
         out_contains[RUN_ZNODES_MOVED] = has_moved(r, ZK_GROUP);
         out_contains[RUN_ZNODES_SNAPSHOTS] = r->network.znodes_from_snapshots > 0;
         out_contains[RUN_ZNODES_COLD] = r->network.znodes_missed > h->writes.done;
+        out_contains[RUN_ZNODES_IMPORTED] = h->imports.grafts > 0;
         out_contains[RUN_ZNODES_FLUSHED] = r->znodes.flushes > 0;
         out_contains[RUN_ZNODES_EVICTED] = r->znodes.evictions > 0;
         out_contains[RUN_ZNODES_FULL] = r->world.fault_count[SIM_FAULT_FILL] > 0;

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "protocol/resp_writer.h"
 #include "sim/clients/values.h"
 
 #define ASKERS_CLIENT (SIM_CLIENTS_MAX - 1)
@@ -153,6 +154,16 @@ void asker_add(struct asker *a, const char *format, ...)
     va_end(arguments);
     ensure(!a->is_busy && size > 0 && (size_t)size < sizeof command);
     buf_printf(&a->output, "%s\r\n", command);
+    a->count++;
+}
+
+void asker_add_words(struct asker *a, const struct bytes *words, size_t count)
+{
+    ensure(!a->is_busy);
+    buf_printf(&a->output, "*%zu\r\n", count);
+    for (size_t i = 0; i < count; i++) {
+        resp_write_bulk(&a->output, words[i]);
+    }
     a->count++;
 }
 

@@ -35,6 +35,8 @@ void asker_init(struct asker *a,
 void asker_deinit(struct asker *a);
 /* Adds a command to the next batch. Its words are separated by spaces. */
 void asker_add(struct asker *a, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Adds a command whose words may have any bytes. */
+void asker_add_words(struct asker *a, const struct bytes *words, size_t count);
 /* Sends the batch, and closes or resets the connection if it is not answered in time. */
 void asker_send(struct asker *a, uint64_t patience_us);
 /* Returns whether the next batch would use the connection of the last one. */

@@ -112,4 +112,5 @@ void plan_pick_znodes(struct plan *plan, struct prng *p)
     o->job_delay_us_max /= 2;
     plan->network.tiny_chunk_per_mille /= 8;
     plan->network.slow_write_per_mille /= prng_chance(p, 100) ? 1 : 50;
+    plan->znodes.has_imports = prng_chance(p, 300);
 }

@@ -10,6 +10,7 @@ void zk_history_init(struct zk_history *h, struct world *world)
 {
     *h = (struct zk_history){.world = world};
     model_tree_init(&h->tree);
+    model_imports_init(&h->imports);
     list_init(&h->sessions);
     list_init(&h->talks);
     omap_init(&h->orders);
@@ -38,6 +39,7 @@ void zk_history_deinit(struct zk_history *h)
     }
     omap_deinit(&h->orders);
     model_tree_deinit(&h->tree);
+    model_imports_deinit(&h->imports);
 }
 
 /* ---- what clients send ----------------------------------------------------------------------- */
@@ -233,6 +235,11 @@ static const char *replay(struct replay *p)
         return is_put_off || p->answer->verdict < ZK_VERDICT_AHEAD
                    ? NULL
                    : "it is refused without a reason";
+    }
+    if (verb == 0) {
+        bool is_taken = model_imports_step(&h->imports, &h->tree, &p->call, p->order->body);
+        return is_taken == (p->answer->body.data[0] == '+') ? NULL
+                                                            : "the model judges the step otherwise";
     }
     if (verb == ZK_VERB_SWEEP) {
         h->swept += model_tree_sweep(&h->tree, &p->call);

@@ -8,6 +8,7 @@
 
 #include "format/zk_message.h"
 #include "sim/checkers/tally.h"
+#include "sim/checkers/znodes/imports.h"
 #include "sim/checkers/znodes/watches.h"
 
 struct zk_past_session {
@@ -61,6 +62,7 @@ struct zk_talk {
 struct zk_history {
     struct world *world;
     struct model_tree tree;
+    struct model_imports imports;
     bool may_lack_space;
     int64_t zxid;
     struct list sessions;
@@ -80,7 +82,7 @@ struct zk_history {
 
 void zk_history_init(struct zk_history *h, struct world *world);
 void zk_history_deinit(struct zk_history *h);
-/* Takes an order that any replica has applied. */
+/* Takes an order that any replica has applied. One without a verb has the step of an import. */
 void zk_history_see(struct zk_history *h,
                     uint64_t index,
                     uint64_t time_ms,

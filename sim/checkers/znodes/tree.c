@@ -26,6 +26,14 @@ struct bytes model_parent_of(struct bytes path)
     return bytes_of(path.data, size == 0 && path.size > 1 ? 1 : size);
 }
 
+bool model_is_within(struct bytes path, struct bytes top)
+{
+    while (path.size > top.size) {
+        path = model_parent_of(path);
+    }
+    return bytes_equal(path, top);
+}
+
 static const struct model_node *as_of(const struct model_node *n, int64_t zxid)
 {
     while (n != NULL && n->zxid > zxid) {
@@ -87,6 +95,7 @@ static void roll_back(struct model_tree *t, size_t versions_size)
 void model_tree_init(struct model_tree *t)
 {
     omap_init(&t->nodes);
+    omap_init(&t->closed);
     buf_init(&t->versions, SIZE_MAX / 2);
     buf_init(&t->changes, SIZE_MAX / 2);
     (void)revise(t, &(struct model_node){.path = bytes_of_text("/")}, 0);
@@ -96,6 +105,7 @@ void model_tree_deinit(struct model_tree *t)
 {
     roll_back(t, 0);
     omap_deinit(&t->nodes);
+    omap_deinit(&t->closed);
     buf_deinit(&t->versions);
     buf_deinit(&t->changes);
 }
@@ -298,6 +308,9 @@ static int32_t create(struct step *s, int32_t opcode, struct bytes path)
     if (parent->stat.ephemeral_owner != 0) {
         return ZK_NO_CHILDREN_FOR_EPHEMERALS;
     }
+    if (omap_has(&s->tree->closed, n.path) || omap_has(&s->tree->closed, parent->path)) {
+        return ZK_NO_AUTH;
+    }
     if (n.mode == ZK_MODE_EPHEMERAL || n.mode == ZK_MODE_EPHEMERAL_SEQUENTIAL) {
         n.stat.ephemeral_owner = (int64_t)s->call->session;
     }
@@ -330,12 +343,19 @@ static int32_t update(struct step *s, int32_t opcode, const struct model_node *o
     if (old == NULL || (error != ZK_OK && (opcode == ZK_SET_DATA || opcode == ZK_CHECK))) {
         return error;
     }
+    bool is_closed = omap_has(&s->tree->closed, old->path);
+    if (is_closed && (opcode == ZK_SET_DATA || opcode == ZK_SET_ACL)) {
+        return ZK_NO_AUTH;
+    }
     if (version != ZK_ANY_VERSION &&
         version != (opcode == ZK_SET_ACL ? old->stat.aversion : old->stat.version)) {
         return ZK_BAD_VERSION;
     }
     if (opcode == ZK_DELETE && old->stat.children > 0) {
         return ZK_NOT_EMPTY;
+    }
+    if (opcode == ZK_DELETE && is_closed) {
+        return ZK_NO_AUTH;
     }
     if (opcode == ZK_DELETE) {
         delete_node(s, old);
@@ -459,4 +479,43 @@ bool model_tree_awaits_sweep(const struct model_tree *t)
         }
     }
     return false;
+}
+
+/* ---- imports --------------------------------------------------------------------------------- */
+
+void model_tree_close(struct model_tree *t, struct model_call *call, struct bytes top, bool stays)
+{
+    struct step s = {.tree = t, .call = call, .is_unordered = true};
+    const struct omap_node *at = NULL;
+    omap_put(&t->closed, top, NULL);
+    if (stays) {
+        struct model_node *n = change(&s, find(&s, top), ZK_EVENT_NONE);
+        n->mode = 0;
+        n->ttl_ms = 0;
+        return;
+    }
+    for (const struct model_node *n; (n = model_tree_next(t, INT64_MAX, &at)) != NULL;) {
+        if (n->stat.children == 0 && model_is_within(n->path, top)) {
+            delete_node(&s, n);
+            at = NULL;
+        }
+    }
+}
+
+void model_tree_import(struct model_tree *t,
+                       struct model_call *call,
+                       const struct model_node *node,
+                       bool is_counted)
+{
+    struct step s = {.tree = t, .call = call, .is_unordered = true};
+    bool is_new = find(&s, node->path) == NULL;
+    change(&s, node, is_new ? ZK_EVENT_CREATED : ZK_EVENT_DATA)->imported_zxid = call->zxid;
+    if (is_counted) {
+        struct model_node *parent =
+            change(&s, find(&s, model_parent_of(node->path)), ZK_EVENT_CHILDREN);
+        parent->stat.children++;
+        parent->stat.cversion--;
+    } else if (is_new) {
+        change_parent(&s, node->path, 1)->creates++;
+    }
 }

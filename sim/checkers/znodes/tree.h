@@ -17,7 +17,8 @@ struct model_node {
     bool is_deleted;
     enum zk_mode mode;
     int64_t ttl_ms;
-    int64_t emptied_ms; /* when it last lost a child */
+    int64_t emptied_ms;    /* when it last lost a child */
+    int64_t imported_zxid; /* or 0 */
     int32_t creates;
     struct bytes data;
     struct bytes acl;
@@ -36,6 +37,7 @@ struct model_change {
 
 struct model_tree {
     struct buf changes; /* struct model_change */
+    struct omap closed; /* the tops of unfinished imports */
     /* private */
     struct omap nodes;   /* the newest struct model_node of each path, or NULL */
     struct buf versions; /* struct model_node *, in the order of their making */
@@ -66,6 +68,13 @@ int32_t model_tree_write(struct model_tree *t,
 /* These return how many nodes they have deleted. */
 unsigned model_tree_end_session(struct model_tree *t, struct model_call *call);
 unsigned model_tree_sweep(struct model_tree *t, struct model_call *call);
+/* Keeps the subtree from clients. It is deleted, unless its top is to stay. */
+void model_tree_close(struct model_tree *t, struct model_call *call, struct bytes top, bool stays);
+/* Adds or replaces a node. If it comes with its parent, that has counted its creation already. */
+void model_tree_import(struct model_tree *t,
+                       struct model_call *call,
+                       const struct model_node *node,
+                       bool is_counted);
 /* Returns whether some container or TTL node will be swept without a further write. */
 bool model_tree_awaits_sweep(const struct model_tree *t);
 
@@ -82,5 +91,6 @@ const struct model_change *model_tree_change(const struct model_tree *t, size_t 
 
 /* The root's parent is empty. */
 struct bytes model_parent_of(struct bytes path);
+bool model_is_within(struct bytes path, struct bytes top);
 
 #endif

@@ -147,9 +147,9 @@ static enum zk_event missed_by(unsigned kind, const struct model_node *n, int64_
         return ZK_EVENT_DELETED;
     }
     if (kind == KIND_DATA) {
-        return n->stat.mzxid > seen ? ZK_EVENT_DATA : ZK_EVENT_NONE;
+        return n->stat.mzxid > seen || n->imported_zxid > seen ? ZK_EVENT_DATA : ZK_EVENT_NONE;
     }
-    return n->stat.pzxid > seen ? ZK_EVENT_CHILDREN : ZK_EVENT_NONE;
+    return n->stat.pzxid > seen || n->imported_zxid > seen ? ZK_EVENT_CHILDREN : ZK_EVENT_NONE;
 }
 
 static void restore(struct model_watches *w, struct decoder *in, int64_t zxid)

@@ -76,6 +76,9 @@ static void fire_tick(void *owner, void *item, uint64_t tag)
         prng_chance(&z->prng, FLUSHES_PER_MILLE)) {
         flush_or_evict(z);
     }
+    if (z->options.has_imports && !z->is_draining && !z->importer.is_busy) {
+        znodes_import(z);
+    }
     if (z->options.has_elections) {
         kill_leader(z);
     }
@@ -110,6 +113,7 @@ void znodes_init(struct znodes *z,
             buf_init(&c->conns[i].output, SIZE_MAX / 2);
         }
     }
+    asker_init(&z->importer, workload, purpose, znodes_on_imported, z);
 }
 
 void znodes_deinit(struct znodes *z)
@@ -121,6 +125,7 @@ void znodes_deinit(struct znodes *z)
         }
     }
     asker_deinit(&z->flusher);
+    asker_deinit(&z->importer);
     fault_free_deinit(&z->fault_free);
     zk_history_deinit(&z->history);
 }
@@ -140,7 +145,7 @@ void znodes_start(struct znodes *z)
 
 void znodes_drain(struct znodes *z)
 {
-    z->is_draining = z->flusher.is_patient = true;
+    z->is_draining = z->flusher.is_patient = z->importer.is_patient = true;
 }
 
 bool znodes_are_idle(const struct znodes *z)
@@ -150,7 +155,7 @@ bool znodes_are_idle(const struct znodes *z)
             return false;
         }
     }
-    return !z->flusher.is_busy;
+    return !z->flusher.is_busy && !z->importer.is_busy;
 }
 
 bool znodes_are_at_rest(const struct znodes *z)

@@ -19,6 +19,7 @@ struct znodes_options {
     uint32_t timeout_s;
     uint64_t think_us_max;
     bool has_pages;
+    bool has_imports;
     bool has_flushes;   /* A client of Redis flushes, swaps and evicts all that it can. */
     bool is_spared;     /* Only the death of its node may end a connection. */
     bool has_elections; /* The tree's leader is killed whenever all is well again. */
@@ -65,6 +66,8 @@ struct znodes {
     struct faults *faults;
     const struct sim_env *rushed; /* Its clients only read. It is NULL between rushes. */
     struct asker flusher;
+    struct asker importer;
+    uint64_t import_steps;
     uint64_t killed_us;
     bool is_at_rest;
 };
@@ -92,5 +95,8 @@ void znodes_client_start(struct znodes_client *c);
 void znodes_client_rush(struct znodes_client *c);
 /* Schedules the next rush, and so on until the clients are drained. */
 void znodes_plan_rush(struct znodes *z);
+/* Sends one step of an import. */
+void znodes_import(struct znodes *z);
+void znodes_on_imported(void *owner, enum fate fate, struct bytes replies);
 
 #endif
