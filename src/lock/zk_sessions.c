@@ -38,6 +38,18 @@ bool zk_lease_first(const struct lock_table *t, uint64_t *out_id)
     return l->kind == LEASE_ZOOKEEPER;
 }
 
+void zk_lease_each(const struct lock_table *t,
+                   void (*fn)(void *ctx, uint64_t id, uint32_t ttl_ms),
+                   void *ctx)
+{
+    omap_each(item, &t->leases) {
+        const struct lease *l = omap_pointer_of(&item);
+        if (l->kind == LEASE_ZOOKEEPER && l->version != 0) {
+            fn(ctx, l->number, l->ttl_ms);
+        }
+    }
+}
+
 bool zk_lease_has_room(const struct lock_table *t)
 {
     return t->zk_sessions < LIMIT_ZOOKEEPER_SESSIONS && t->leases.count < LIMIT_GROUP_LEASES;

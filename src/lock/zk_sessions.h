@@ -22,6 +22,10 @@ struct zk_lease {
 MUST_CHECK bool zk_lease_find(const struct lock_table *t, uint64_t id, struct zk_lease *out);
 /* Returns false if the table has no lease, or its first is of another kind. */
 MUST_CHECK bool zk_lease_first(const struct lock_table *t, uint64_t *out_id);
+/* Visits the sessions that have not ended. */
+void zk_lease_each(const struct lock_table *t,
+                   void (*fn)(void *ctx, uint64_t id, uint32_t ttl_ms),
+                   void *ctx);
 bool zk_lease_has_room(const struct lock_table *t);
 /*
  * Adds or changes a session. A new id must come from the operation counter. A new version renews

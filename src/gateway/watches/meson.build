@@ -1,6 +1,6 @@
 watches_lib = static_library(
     'room_watches',
-    files('bindings.c', 'requests.c', 'watches.c'),
+    files('bindings.c', 'listing.c', 'requests.c', 'watches.c'),
     include_directories: root_inc,
     dependencies: [notify_dep, znode_dep],
 )

@@ -65,6 +65,10 @@ struct watches *watches_create(const struct watches_options *options);
 /* All watchers must have left. Accepts NULL. */
 void watches_destroy(struct watches *all);
 struct watches_counts watches_count(const struct watches *all);
+/* These visit each pair of a watcher and a path that it watches. They return false once fn has. */
+typedef bool watches_visit_fn(void *ctx, struct watcher *w, struct bytes path);
+bool watches_each_by_watcher(const struct watches *all, watches_visit_fn *fn, void *ctx);
+bool watches_each_by_path(const struct watches *all, watches_visit_fn *fn, void *ctx);
 
 void watcher_init(struct watcher *w, struct watches *all, const struct watcher_events *events);
 /* Requests may still be under way. Accepts a watcher that is zeroed, or has left already. */

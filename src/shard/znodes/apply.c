@@ -211,7 +211,9 @@ static bool take_reply(struct run *r)
 
 static bool read_tree(struct run *r)
 {
-    if (r->order.body.size == 0) {
+    if (r->order.body.size == 0 ||
+        shard_znodes_list_sessions(r->lane.locks, r->order.body, &r->body)) {
+        r->answer.body = buf_bytes(&r->body);
         return znode_read_summary(&r->call);
     }
     return znode_read(&r->call, r->order.body, &r->body) && take_reply(r);
@@ -408,6 +410,9 @@ static void conclude(struct run *r, struct buf *reply)
     zk_answer_append(reply, &r->answer);
     if (r->call.has_new_zxid) {
         report(r, &(struct znode_change){ZNODE_CHANGE_END, .zxid = r->answer.zxid});
+    }
+    if (r->call.has_new_zxid && !r->lane.is_repeat) {
+        shard_znodes_count_order(s, zk_order_size(&r->order), &r->call.summary);
     }
     if (r->call.has_new_zxid && r->order.verb != ZK_VERB_SWEEP && !r->lane.is_ahead) {
         sweeper_inform(s, &r->call.summary, 0);

@@ -2,6 +2,7 @@
 #ifndef SHARD_ZNODES_PARTS_H
 #define SHARD_ZNODES_PARTS_H
 
+#include "metrics/extremes.h"
 #include "shard/shard_internal.h"
 
 /* The leader proposes sweeps by what the last order has seen, so it reads no row for them. */
@@ -11,6 +12,9 @@ struct znode_sweeper {
     struct znode_summary summary;
     uint64_t orphans; /* sessions that a restore has brought back without their leases */
     bool is_informed; /* Otherwise the two above are unknown, and a sweep finds them out. */
+    /* These two are for figures.c, and cover both lanes. */
+    struct extremes order_bytes;
+    struct znode_summary newest;
 };
 
 void sweeper_check(const struct shard *s);

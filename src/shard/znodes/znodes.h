@@ -15,6 +15,14 @@ MUST_CHECK enum status shard_znodes_validate(const struct shard *s,
 bool shard_znodes_each_key(struct shard *s, struct bytes argument, command_key_fn fn, void *ctx);
 shard_run_fn shard_znodes_run;
 
+/* ---- figures.c ------------------------------------------------------------------------------- */
+
+void shard_znodes_count_order(struct shard *s, size_t bytes, const struct znode_summary *after);
+/* Appends the id and the lease's time of each session, if the request is ZK_SESSIONS. */
+bool shard_znodes_list_sessions(const struct lock_table *locks,
+                                struct bytes request,
+                                struct buf *out);
+
 /* ---- import.c -------------------------------------------------------------------------------- */
 
 shard_run_fn shard_znodes_import;
