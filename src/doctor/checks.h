@@ -91,6 +91,8 @@ check_fn check_disk_full, check_disk_filling, check_disk_slow, check_clock_skew,
 check_fn check_hot_key, check_cross_group, check_old_transaction, check_idle_cores;
 /* checks_zones.c */
 check_fn check_leader_misplaced, check_vote_kept;
+/* lockout.c */
+check_fn check_lockout;
 /* checks_limit.c */
 check_fn check_limit_reached, check_limit_beyond_disk, check_disk_eviction;
 

@@ -86,6 +86,7 @@ enum health_figure {
     HEALTH_SUBSCRIBER_BYTES,
     HEALTH_PORTS, /* a bit for each enum endpoint and enum health_port that it listens for */
     HEALTH_SENTINEL_MAXCLIENTS,
+    HEALTH_ZK_LOCKOUT, /* enum lockout */
     HEALTH_FIGURE_COUNT
 };
 
@@ -112,6 +113,7 @@ struct health {
     struct bytes replicas; /* health_replica records */
     struct bytes links;    /* health_link records, for the nodes from 1 on */
     struct failure_summary failures[FAILURE_CAUSE_COUNT];
+    struct bytes zookeeper_user; /* empty without a lockout, or if the asker may not see it */
 };
 
 /* This is what the reporter knows of a node, which may be itself. */

@@ -14,6 +14,7 @@ doctor_lib = static_library(
         'diagnosis.c',
         'failures.c',
         'health.c',
+        'lockout.c',
         'output.c',
     ),
     include_directories: root_inc,

@@ -6,6 +6,7 @@
 #include "base/level.h"
 #include "base/units.h"
 #include "doctor/diagnosis.h"
+#include "doctor/lockout.h"
 #include "harness.h"
 #include "placement/map_edit.h"
 
@@ -174,6 +175,7 @@ TEST(a_figure_is_a_finding_from_its_threshold_on)
         {0, HEALTH_IS_OUT_OF_MEMORY, 0, 1, "2 maxmemory-reached"},
         {0, HEALTH_ZK_IS_IMPORTING, 0, 1, "2 tree-closed"},
         {0, HEALTH_ZK_IS_IMPORTING, 0, HEALTH_IMPORTS_SUBTREE, "1 subtree-closed"},
+        {0, HEALTH_ZK_LOCKOUT, LOCKOUT_END, LOCKOUT_USER_OFF, "2 zookeeper-locked-out"},
         {0, HEALTH_HAS_RIVAL, 0, 1, "1 second-cluster"},
         {0, HEALTH_IS_RIVAL_SERVING, 0, 1, "2 second-cluster"},
         {0, HEALTH_IS_UNREACHABLE, 0, 1, "1 peer-unreachable"},
@@ -343,6 +345,7 @@ TEST(a_report_may_grow_but_not_be_cut_or_name_any_node)
     }
     buf_append_sized(&report, buf_bytes(&record));
     buf_deinit(&record);
+    buf_append_sized(&report, bytes_of_text("user"));
     buf_append_text(&report, "a section of a later build");
     CHECK(health_read(buf_bytes(&report), &h) == STATUS_OK);
     CHECK_EQ(h.figures[HEALTH_READS], HEALTH_FIGURE_MAX);
