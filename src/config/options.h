@@ -78,6 +78,7 @@ struct options {
     struct address_list listen_cluster_tls;
     struct address_list listen_zookeeper;
     struct address_list listen_zookeeper_tls;
+    bool is_zookeeper_plain_closed; /* --port 0 has emptied the first of these for good. */
     struct address_list listen_sentinel;
     struct address_list listen_sentinel_tls;
     const char *host;    /* --host as given, or NULL */

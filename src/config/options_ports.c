@@ -111,6 +111,8 @@ static enum status settle_further_ports(struct options *o, struct error *error)
     if (s != STATUS_OK) {
         return s;
     }
+    o->is_zookeeper_plain_closed = o->node.is_plain_closed && o->listen_zookeeper.count > 0 &&
+                                   o->listen_zookeeper_tls.count > 0;
     return settle_pair(o,
                        "--listen-zookeeper",
                        &o->listen_zookeeper,

@@ -93,6 +93,9 @@ static void on_accepted(struct env_listener *listener, struct env_conn *conn, co
     bool has_room = !f->server->is_stopping && front_has_room(f);
     if (!has_room && (is_mute || !front_clear_spare_place(f))) {
         front_count_refusal(f, l->address, peer);
+        if (l->is_zookeeper && !f->server->is_stopping) {
+            zk_port_note_full(f->zookeeper, peer);
+        }
         refuse(f, conn, bytes_of_text(is_mute ? "" : RESP_TOO_MANY_CLIENTS));
         return;
     }

@@ -150,6 +150,7 @@ static struct node_options node_options_of(const struct configuration *c, struct
         .listen_tls = point_at(&options->listen_tls, lists->listen_tls),
         .listen_cluster = point_at(&options->listen_cluster, lists->listen_cluster),
         .listen_cluster_tls = point_at(&options->listen_cluster_tls, lists->listen_cluster_tls),
+        .is_zookeeper_plain_closed = options->is_zookeeper_plain_closed,
         .listen_zookeeper = point_at(&options->listen_zookeeper, lists->listen_zookeeper),
         .listen_zookeeper_tls =
             point_at(&options->listen_zookeeper_tls, lists->listen_zookeeper_tls),
@@ -176,6 +177,7 @@ static struct node_options node_options_of(const struct configuration *c, struct
         .loop_cpu_us = process_loop_cpu_us,
         .requirepass = options->requirepass,
         .describe_process = process_describe,
+        .count_files = process_count_files,
         .stop_wanted = on_stop_wanted,
         /* A later sibling would take connections of the shared ports from those that serve. */
         .answers_as_guest = options->node.sibling_index == 0,

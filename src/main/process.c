@@ -1,16 +1,19 @@
 #include "main/process.h"
 
+#include <dirent.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <sys/utsname.h>
 #include <unistd.h>
 
 #include "main/cores.h"
 #include "main/idle_cores.h"
 
+#define OWN_DESCRIPTORS "/proc/self/fd"
 #define LINE_BYTES 256u
 /* The cores are watched only while the loop works for one of so many parts of its time. */
 #define WATCHED_LOOP_PARTS 4u
@@ -73,6 +76,27 @@ void process_describe(struct node_process *out)
     }
     long pages = sysconf(_SC_PHYS_PAGES);
     out->machine_bytes = pages > 0 ? (uint64_t)pages * page_bytes() : 0;
+}
+
+/* From Linux 6.2 on the folder's size is that count, which spares a walk over all clients. */
+uint64_t process_count_files(uint64_t *out_max)
+{
+    struct rlimit limit;
+    struct stat folder;
+    *out_max = getrlimit(RLIMIT_NOFILE, &limit) == 0 ? limit.rlim_cur : 0;
+    if (stat(OWN_DESCRIPTORS, &folder) == 0 && folder.st_size > 0) {
+        return (uint64_t)folder.st_size;
+    }
+    DIR *dir = opendir(OWN_DESCRIPTORS);
+    if (dir == NULL) {
+        return 0;
+    }
+    uint64_t count = 0;
+    for (const struct dirent *entry; (entry = readdir(dir)) != NULL;) {
+        count += entry->d_name[0] != '.' ? 1 : 0;
+    }
+    (void)closedir(dir);
+    return count;
 }
 
 uint64_t process_loop_cpu_us(struct env *env)

@@ -12,6 +12,7 @@
 #include "node/report/readings.h"
 #include "node/sentinel/sentinel.h"
 #include "node/version.h"
+#include "node/zookeeper/ensemble.h"
 #include "tls/tls.h"
 
 /* A turn writes to so many peers. That is enough for a majority of five voters (PEER-15). */
@@ -490,7 +491,8 @@ static enum status start_server(struct node *node, struct error *error)
         .zookeeper.timeouts.max_ms = node->options.config.zookeeper_timeout_max_ms,
         .zookeeper.user = node->options.config.zookeeper_user,
         .zookeeper.feed = node->znode_feed,
-        .zookeeper.node = node->cluster.identity.number,
+        .zookeeper.ensemble = &node->ensemble->face,
+        .zookeeper.is_plain_closed = node->options.is_zookeeper_plain_closed,
         .siblings = node->options.siblings,
     };
     node_topology_create(node, &ports);
@@ -570,6 +572,7 @@ static enum status open_all(struct node *node, struct error *error)
     node_waits_create(node);
     node_locks_create(node);
     node_notify_create(node);
+    node->ensemble = ensemble_create(node);
     s = start_server(node, error);
     s = s == STATUS_OK ? open_sentinel_port(node, error) : s;
     return s == STATUS_OK && node->cluster.state != NODE_STATE_JOINING ? start_peers(node, error)
@@ -594,6 +597,7 @@ enum status node_open_member(void *owner, struct error *error)
     catalog_start(node->catalog);
     node_limit_flush(node);
     cluster_start(&node->cluster);
+    ensemble_start(node->ensemble);
     /* Write the groups' first records now, as no event may trigger a turn for a while. */
     log_flush(&node->log);
     env_log(node->env,
@@ -679,6 +683,7 @@ void node_destroy(struct node *node)
     notify_destroy(node->notify);
     notify_destroy(node->znode_feed);
     node_topology_destroy(node);
+    ensemble_destroy(node->ensemble);
     recency_destroy(node->recency);
     sentinel_destroy(node->sentinel);
     pubsub_destroy(node->pubsub);

@@ -107,12 +107,15 @@ struct node_options {
     bool is_script_time_given;       /* Then a time of 0 means no limit, and not the default. */
     /* Supplies process facts for INFO. It may be NULL. */
     void (*describe_process)(struct node_process *out);
+    /* Returns how many files are open, or 0, and gets their limit. It may be NULL. */
+    uint64_t (*count_files)(uint64_t *out_max);
     /* This runs at the end of a turn in which a client sent SHUTDOWN or the node was removed, and
      * should call node_stop. If it is NULL, SHUTDOWN is refused. */
     void (*stop_wanted)(void *owner);
     void *stop_wanted_owner;
-    bool is_expiry_off;    /* Expired keys are removed only when they are accessed. */
-    bool answers_as_guest; /* It tells clients why it has not joined yet (node_guest.c). */
+    bool is_expiry_off;             /* Expired keys are removed only when they are accessed. */
+    bool is_zookeeper_plain_closed; /* See zk_port_options. */
+    bool answers_as_guest;          /* It tells clients why it has not joined yet (node_guest.c). */
     bool is_split_on;  /* Groups split by themselves even if the founders were given `groups`. */
     bool is_split_off; /* They never do, whatever other nodes say. */
     /* Returns the processor time of the loop's thread. If it is NULL, the node is never busy. */

@@ -149,6 +149,7 @@ struct node {
     struct slot_table znode_slots;  /* has only group 1, which keeps ZooKeeper's tree for good */
     struct topology *topologies[2]; /* at [is_tls]; NULL without such a port for Cluster clients */
     struct epoch_channel *epoch_channel; /* node_topology.c */
+    struct ensemble *ensemble;
     struct server server;
     struct front front;
     struct env_timer guest_timer;

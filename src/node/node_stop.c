@@ -20,6 +20,7 @@
 #include "evict/recency.h"
 #include "node/node_internal.h"
 #include "node/sentinel/sentinel.h"
+#include "node/zookeeper/ensemble.h"
 
 /* ---- closing --------------------------------------------------------------------------------- */
 
@@ -57,6 +58,7 @@ static void close_all(struct node *node)
     notify_stop(node->notify);
     notify_stop(node->znode_feed);
     recency_stop(node->recency);
+    ensemble_stop(node->ensemble);
     router_stop(node->router);
     front_close_all(&node->front);
     sentinel_close_port(node->sentinel);

@@ -20,16 +20,34 @@ static enum status change(void *owner,
     return s;
 }
 
+static bool is_for_zookeeper(const struct node *node, const char *port)
+{
+    const char *const *at = node->options.listen_zookeeper_tls;
+    while (at != NULL && *at != NULL && strcmp(*at, port) != 0) {
+        at++;
+    }
+    return at != NULL && *at != NULL;
+}
+
+/* Settings that were made for Redis' clients hold for ZooKeeper's too, which is easily missed. */
 static void on_failed(void *owner, const struct tls_failure *f)
 {
     struct node *node = owner;
-    if (node->cluster.state == NODE_STATE_RUNNING) {
-        server_note_failure(&node->server,
-                            f->has_left ? FAILURE_PROBE : FAILURE_TLS,
-                            f->port,
-                            f->client,
-                            bytes_of_text(f->reason));
+    if (node->cluster.state != NODE_STATE_RUNNING) {
+        return;
     }
+    enum failure_cause cause = f->has_left ? FAILURE_PROBE : FAILURE_TLS;
+    struct buf why = buf_empty(BUF_UNBOUNDED);
+    buf_append_text(&why, f->reason);
+    if (!f->has_left && is_for_zookeeper(node, f->port)) {
+        buf_printf(&why,
+                   " (%s demands TLS here, with --tls-auth-clients %s)",
+                   node->options.config.is_plain_closed ? "--port 0" : "--listen-zookeeper-tls",
+                   tls_settings_show(tls_settings(node->tls), TLS_AUTH_CLIENTS));
+        zk_port_log(node->front.zookeeper, cause, "connection dropped", buf_bytes(&why), f->client);
+    }
+    server_note_failure(&node->server, cause, f->port, f->client, buf_bytes(&why));
+    buf_deinit(&why);
 }
 
 enum status node_tls_start(struct node *node, struct error *error)

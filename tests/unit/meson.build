@@ -277,6 +277,7 @@ unit_tests = {
         'sentinel',
         'cluster_mode',
         'far_reads',
+        'ensemble',
         'script_chains',
         'sockets',
         'transfers',

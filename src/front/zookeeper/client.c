@@ -56,7 +56,8 @@ static void on_due(struct env_timer *timer)
     } else if (is_unknown(z)) {
         zk_client_drop(z,
                        z->id != 0 ? FAILURE_LOGIN : FAILURE_PROBE,
-                       "no handshake or no login in time");
+                       z->id != 0 ? "no login in time, and " ZK_LOGIN_NEEDED
+                                  : "no handshake in time");
     } else {
         /* The session may live on at another node. If not, the next handshake is counted. */
         zk_client_drop(z, FAILURE_ROUTINE, "its session was not renewed in time");
@@ -84,7 +85,7 @@ static void on_event(struct watcher *w, struct bytes packet)
         return;
     }
     s->stats->zookeeper_sent++;
-    z->events++;
+    zk_count_sent(z, packet.size);
     z->has_reply = z->has_reply && c->output.size > 0;
     connection_front.push(&c->session, packet);
 }
@@ -132,6 +133,7 @@ struct zk_client *zk_client_create(struct zk_port *port, struct connection *c)
     z->port = port;
     z->timer.cb = on_due;
     list_init(&z->requests);
+    list_init(&z->newcomer_link);
     list_init(&z->renewal_link);
     buf_init(&z->auth_ids, BUF_UNBOUNDED);
     struct bytes host = address_host(bytes_of_text(c->session.client.peer));
@@ -168,6 +170,7 @@ void zk_client_closed(struct zk_client *z)
 void zk_client_destroy(struct zk_client *z)
 {
     zk_destroy_requests(z);
+    zk_dump_destroy(z->dump);
     watcher_deinit(&z->watcher);
     buf_deinit(&z->auth_ids);
     mem_free(z);
@@ -175,5 +178,5 @@ void zk_client_destroy(struct zk_client *z)
 
 uint64_t zk_client_memory(const struct zk_client *z)
 {
-    return z->watcher.memory + z->auth_ids.capacity + z->kept_bytes;
+    return z->watcher.memory + z->auth_ids.capacity + z->kept_bytes + zk_dump_memory(z->dump);
 }

@@ -16,6 +16,10 @@
 /* A read of up to this size keeps its order, so that it can be a rider (ROUTER-22). */
 #define ZK_SHORT_READ_BYTES 512u
 #define ZK_SCRATCH_BYTES_KEPT (64u * KIB)
+/* A handshake has no opcode on the wire. This is the one that ZooKeeper gives it. */
+#define ZK_OPCODE_OF_HANDSHAKE (-10)
+#define ZK_LOGIN_NEEDED                                                                            \
+    "with a password (--requirepass) and no usable --zookeeper-user it must log in"
 
 enum zk_phase {
     ZK_PHASE_NEW,
@@ -61,8 +65,10 @@ struct zk_client {
     struct zk_port *port;
     enum zk_phase phase;
     const struct zk_word *word; /* what has come in the place of a handshake, or NULL */
-    uint64_t id;                /* of the session, from ATTACHED on */
-    uint64_t version;           /* of its lease */
+    struct zk_dump *dump;       /* what that word has gathered, or NULL */
+    struct list newcomer_link;
+    uint64_t id;      /* of the session, from ATTACHED on */
+    uint64_t version; /* of its lease */
     uint32_t timeout_ms;
     uint8_t password[ZK_PASSWORD_BYTES];
     struct buf auth_ids; /* see znode/acl.h */
@@ -76,8 +82,7 @@ struct zk_client {
     struct zk_logged_reads logged;
     uint32_t routed;     /* requests that the router has */
     uint64_t kept_bytes; /* of all requests */
-    uint64_t received;   /* These two count packets. */
-    uint64_t events;
+    struct zk_client_traffic traffic;
     uint64_t heard_us;   /* when the last packet was taken */
     uint64_t renewed_us; /* when the last confirmed renewal was sent */
     struct list renewal_link;
@@ -121,7 +126,7 @@ void zk_client_lose_session(struct zk_client *z);
 
 /* port.c */
 void zk_port_attach(struct zk_port *port, struct zk_client *z);
-void zk_port_detach(struct zk_port *port, const struct zk_client *z);
+void zk_port_detach(struct zk_port *port, struct zk_client *z);
 /* Counts a new session whose client has yet to log in. Returns false if there are too many. */
 bool zk_port_admit_stranger(struct zk_port *port);
 /* Returns the level for a line of the log, and keeps further ones of its kind out for a while. */
@@ -158,8 +163,33 @@ bool zk_sasl_look_ahead(struct zk_client *z, struct bytes token);
 const struct zk_word *zk_word_find(struct bytes input);
 /* Unless it has to wait, this answers the client's word, or asks for the tree's summary. */
 void zk_word_begin(struct zk_client *z);
-/* The summary is empty if the tree has not answered. */
-void zk_word_end(struct zk_client *z, struct bytes summary);
+/* Takes the reply to a read of the word. Its body is empty if the tree has not answered. */
+void zk_word_take(struct zk_client *z, const struct zk_answer *from_tree);
+/* Answers a word that should wait no longer. */
+void zk_word_tick(struct zk_client *z, bool has_outage, bool has_leader);
+
+/* word_dump.c; both accept NULL. */
+void zk_dump_destroy(struct zk_dump *d);
+uint64_t zk_dump_memory(const struct zk_dump *d);
+
+/* traffic.c */
+void zk_count_received(struct zk_client *z, struct bytes packet, bool is_handshake);
+void zk_count_sent(struct zk_client *z, size_t bytes);
+void zk_count_answer(const struct zk_request *r, uint64_t now_us);
+
+/* outage.c */
+/* Returns why a new connection cannot be served, or NULL. */
+const char *zk_port_outage(const struct zk_port *port);
+void zk_port_add_newcomer(struct zk_client *z);
+void zk_send_away(struct zk_client *z, const char *outage);
+
+/* lockout.c */
+void zk_note_no_rights(struct zk_client *z);
+const char *zk_why_no_cluster(const struct server *s);
+/* Returns NULL if it knows no more than the verdict of the handshake says. */
+const char *zk_why_no_session(const struct zk_port *port, enum zk_verdict verdict);
+/* Returns true, and drops the connection, if its first input is a handshake of TLS. */
+bool zk_refuse_tls(struct zk_client *z, struct bytes input);
 
 /* requests.c */
 /* Starts the next request of a ready connection. Returns false if no more can in this turn. */

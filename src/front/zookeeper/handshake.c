@@ -43,6 +43,12 @@ bool zk_handshake_begin(struct zk_client *z, struct bytes packet)
         zk_client_drop(z, FAILURE_PROTOCOL, "its handshake is malformed");
         return false;
     }
+    const char *outage = zk_port_outage(z->port);
+    if (outage != NULL) {
+        zk_send_away(z, outage);
+        return false;
+    }
+    zk_port_add_newcomer(z);
     if (!zk_await_cluster(z) || !admit(z, id == 0)) {
         return false;
     }
@@ -78,6 +84,7 @@ static void write_answer(struct zk_client *z)
         jute_put_bool(out, false);
     }
     jute_end_packet(out, begin);
+    zk_count_sent(z, out->size);
     output_take(&z->connection->output, out);
     z->has_reply = true;
 }
@@ -85,6 +92,7 @@ static void write_answer(struct zk_client *z)
 bool zk_handshake_end(struct zk_client *z, const struct zk_answer *answer)
 {
     struct zk_grant grant;
+    list_remove(&z->newcomer_link);
     if (answer->verdict == ZK_VERDICT_EXPIRED) {
         session_note_failure(&z->connection->session, FAILURE_EXPIRY, "its session has expired");
         z->phase = ZK_PHASE_DETACHED;

@@ -33,8 +33,9 @@ void zk_port_attach(struct zk_port *port, struct zk_client *z)
     omap_put_pointer(&port->attached, bytes_of(&z->id, sizeof z->id), z);
 }
 
-void zk_port_detach(struct zk_port *port, const struct zk_client *z)
+void zk_port_detach(struct zk_port *port, struct zk_client *z)
 {
+    list_remove(&z->newcomer_link);
     if (find(port, z->id) == z) {
         omap_remove(&port->attached, bytes_of(&z->id, sizeof z->id));
     }
@@ -67,10 +68,21 @@ void zk_note_drop(struct zk_client *z, enum failure_cause cause, struct bytes wh
     struct zk_port *port = z->port;
     const char *peer = z->connection->session.client.peer;
     server_note_failure(port->server, cause, z->connection->local, peer, why);
+    port->traffic.counts[ZK_COUNT_DROPPED]++;
+    zk_port_log(port, cause, "connection dropped", why, peer);
+}
+
+void zk_port_log(struct zk_port *port,
+                 enum failure_cause cause,
+                 const char *what,
+                 struct bytes why,
+                 const char *peer)
+{
     struct env *env = port->server->env;
     env_log(env,
-            zk_log_level(env, &port->quiet_until_us, ENV_LEVEL_INFO),
-            "ZooKeeper connection dropped: %.*s client=%s",
+            zk_log_level(env, &port->quiet_until_us[cause], ENV_LEVEL_INFO),
+            "ZooKeeper %s: %.*s client=%s",
+            what,
             (int)why.size,
             (const char *)why.data,
             peer);
@@ -86,7 +98,11 @@ struct zk_port *zk_port_create(struct server *server, const struct zk_port_optio
     port->user = options->user;
     struct zk_timeouts usual = {LIMIT_ZOOKEEPER_TIMEOUT_MIN_MS, LIMIT_ZOOKEEPER_TIMEOUT_MAX_MS};
     port->timeouts = options->timeouts.max_ms != 0 ? options->timeouts : usual;
-    port->node = options->node;
+    port->listen = options->listen;
+    port->listen_tls = options->listen_tls;
+    port->is_plain_closed = options->is_plain_closed;
+    port->ensemble = options->ensemble;
+    list_init(&port->newcomers);
     port->watches = watches_create(&(struct watches_options){
         .feed = options->feed,
         .hash_seed = env_random(server->env),

@@ -2,6 +2,9 @@
 #ifndef FRONT_ZOOKEEPER_PORT_H
 #define FRONT_ZOOKEEPER_PORT_H
 
+#include "doctor/failures.h"
+#include "doctor/lockout.h"
+#include "front/zookeeper/ensemble.h"
 #include "gateway/call/call.h"
 #include "gateway/session/server.h"
 
@@ -19,7 +22,8 @@ struct zk_port_options {
     const char *const *listen_tls;
     const char *user;    /* Connections have its rights without a login. NULL if there is none. */
     struct notify *feed; /* of the tree's changes */
-    uint32_t node;
+    struct zk_ensemble *ensemble;
+    bool is_plain_closed;        /* --port 0 has closed an address that was given. */
     struct zk_timeouts timeouts; /* zeroed for the default */
 };
 
@@ -32,12 +36,12 @@ struct zk_renewals {
     uint64_t asked_us;
 };
 
-/* This covers the requests that have gone to the tree since the start. */
-struct zk_latency {
-    uint64_t count;
-    uint64_t sum_us;
-    uint64_t min_us;
-    uint64_t max_us;
+/* This is the state of lockout.c. */
+struct zk_lockout {
+    int64_t users_version; /* that `of_users` is about, if has_judged */
+    enum lockout of_users;
+    enum lockout logged;
+    bool has_judged;
 };
 
 /* These are the reasons for which a login ends its connection. */
@@ -64,18 +68,38 @@ struct zk_port {
     struct omap attached; /* struct zk_client, by the id of its session */
     struct zk_renewals renewals;
     struct buf scratch;
-    struct zk_latency latency;
+    const char *const *listen;
+    const char *const *listen_tls;
+    struct zk_ensemble *ensemble;
+    struct list newcomers; /* struct zk_client, whose handshake or word waits */
+    struct zk_traffic traffic;
+    struct zk_lockout lockout;
+    bool is_plain_closed;
     uint64_t outstanding; /* requests that the tree has yet to answer */
-    uint32_t node;
-    uint64_t strangers; /* new sessions of the current period that no login has followed */
+    uint64_t strangers;   /* new sessions of the current period that no login has followed */
     uint64_t period_end_us;
-    uint64_t quiet_until_us; /* No further dropped connection is logged until then. */
     uint64_t refusal_quiet_until_us[ZK_REFUSALS];
+    /* No further failure of a cause is logged until then. */
+    uint64_t quiet_until_us[FAILURE_ROUTINE + 1];
 };
 
 /* Returns NULL if the options name no address. */
 struct zk_port *zk_port_create(struct server *server, const struct zk_port_options *options);
 /* Only frees memory, after server_deinit. Accepts NULL. */
 void zk_port_destroy(struct zk_port *port);
+/* Ends the waits that an outage or a backlog has made too long. Call it several times a second. */
+void zk_port_tick(struct zk_port *port);
+
+/* Logs "ZooKeeper <what>: <why>", but each cause only now and then. */
+void zk_port_log(struct zk_port *port,
+                 enum failure_cause cause,
+                 const char *what,
+                 struct bytes why,
+                 const char *peer);
+/* Reports a connection that has found no place. */
+void zk_port_note_full(struct zk_port *port, const char *peer);
+/* Judges the settings, and logs the result if it has changed. */
+enum lockout zk_port_lockout(struct zk_port *port);
+void zk_log_lockout(struct env *env, enum lockout lockout, struct bytes user);
 
 #endif

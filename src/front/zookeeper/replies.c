@@ -21,7 +21,6 @@ static struct zk_request *create(struct zk_client *z, int32_t xid, size_t kept_b
     z->kept_bytes += kept_bytes;
     buf_init(&r->reply, BUF_UNBOUNDED); /* The router bounds replies. */
     list_append(&z->requests, &r->link);
-    z->received++;
     session_hold(&z->connection->session);
     return r;
 }
@@ -60,6 +59,7 @@ static void write_reply(struct zk_client *z, int32_t xid, const struct watcher_r
     output_append(&z->connection->output, bytes_of(head, sizeof head));
     output_append(&z->connection->output, reply->body);
     z->port->server->stats->zookeeper_sent++;
+    zk_count_sent(z, HEAD_BYTES + reply->body.size);
     z->has_reply = true;
 }
 
@@ -101,9 +101,11 @@ static void cut(const struct zk_request *r, enum zk_verdict verdict)
     struct bytes reply = buf_bytes(&r->reply);
     struct resp_value error;
     bool has_text = reply_is_error(reply) && resp_value_read(&reply, &error) == STATUS_OK;
+    struct bytes why = has_text ? error.text : bytes_of_text(reasons[verdict]);
+    const char *closure = z->id == 0 ? zk_why_no_session(z->port, verdict) : NULL;
     zk_note_drop(z,
                  has_text ? failure_cause_of_error(error.text) : cause_of(verdict),
-                 has_text ? error.text : bytes_of_text(reasons[verdict]));
+                 closure != NULL ? bytes_of_text(closure) : why);
     session_cut(session);
     z->phase = z->phase == ZK_PHASE_LEAVING ? ZK_PHASE_ATTACHED : z->phase;
 }
@@ -183,7 +185,7 @@ static bool deliver(struct zk_client *z, const struct zk_request *r)
         answer = (struct zk_answer){.verdict = ZK_VERDICT_END};
     }
     if (z->word != NULL) {
-        zk_word_end(z, answer.body);
+        zk_word_take(z, &answer);
         return true;
     }
     if (z->phase == ZK_PHASE_ATTACHING) {
@@ -244,14 +246,6 @@ void zk_move_replies(struct zk_client *z)
 
 /* ---- requests -------------------------------------------------------------------------------- */
 
-static void note_latency(struct zk_latency *l, uint64_t took_us)
-{
-    l->min_us = l->count == 0 || took_us < l->min_us ? took_us : l->min_us;
-    l->max_us = MAX(l->max_us, took_us);
-    l->sum_us += took_us;
-    l->count++;
-}
-
 static void on_routed(struct router_request *route)
 {
     struct zk_request *r = container_of(route, struct zk_request, route);
@@ -260,8 +254,7 @@ static void on_routed(struct router_request *route)
     ensure(route->outcome != ROUTER_MOVED); /* No split moves the tree (ZK-4). */
     uint64_t now_us =
         route->answered_us != 0 ? route->answered_us : env_now_us(session->server->env);
-    z->port->outstanding--;
-    note_latency(&z->port->latency, now_us - r->taken_us);
+    zk_count_answer(r, now_us);
     z->routed--;
     finish(r);
     if (z->logged.must_repeat) {
@@ -286,7 +279,7 @@ void zk_route(struct zk_request *r, const struct zk_order *order)
     r->is_done = false;
     z->logged.count += order->verb == ZK_VERB_LOGGED_READ ? 1 : 0;
     z->routed++;
-    z->port->outstanding++;
+    z->port->outstanding += z->word == NULL ? 1 : 0;
     r->route = (struct router_request){
         .command = command,
         .args = r->args,
@@ -316,6 +309,7 @@ void zk_answer(struct zk_client *z, int32_t xid, int32_t error, struct bytes bod
 {
     struct zk_request *r = create(z, xid, 0);
     r->error = error;
+    z->port->traffic.counts[ZK_COUNT_AUTH_FAILED] += error == ZK_AUTH_FAILED ? 1 : 0;
     buf_append_bytes(&r->reply, body);
     finish(r);
     zk_move_replies(z);

@@ -25,12 +25,11 @@ static bool refuse_input(struct zk_client *z, const char *why)
     return false;
 }
 
-static void note_error(const struct session *session, enum zk_error error)
+static void note_error(struct zk_client *z, enum zk_error error)
 {
-    if (error == ZK_NO_AUTH && session_is_stranger(session)) {
-        session_note_failure(session, FAILURE_LOGIN, "its password is wrong or missing");
-    } else if (error == ZK_NO_AUTH) {
-        session_note_failure(session, FAILURE_RIGHTS, "its user may not do that to znodes");
+    const struct session *session = &z->connection->session;
+    if (error == ZK_NO_AUTH) {
+        zk_note_no_rights(z);
     } else if (error == ZK_UNIMPLEMENTED) {
         session_note_failure(session, FAILURE_PROTOCOL, "its request is of an unknown type");
     }
@@ -38,7 +37,7 @@ static void note_error(const struct session *session, enum zk_error error)
 
 static bool answer(struct zk_client *z, const struct packet *p, enum zk_error error)
 {
-    note_error(&z->connection->session, error);
+    note_error(z, error);
     zk_answer(z, p->xid, error, bytes_of(NULL, 0));
     return true;
 }
@@ -57,9 +56,7 @@ bool zk_await_cluster(struct zk_client *z)
         zk_client_drop(z,
                        session->server->level < LEVEL_ZOOKEEPER ? FAILURE_ZOOKEEPER
                                                                 : FAILURE_UNAVAILABLE,
-                       session->server->level < LEVEL_ZOOKEEPER
-                           ? "not all nodes have confirmed that they know the protocol"
-                           : "this node does not reach a majority of group 0");
+                       zk_why_no_cluster(session->server));
     }
     return admission == ADMISSION_GRANTED;
 }
@@ -203,6 +200,9 @@ bool zk_take_next(struct zk_client *z)
     struct decoder d = decoder_of(input_front(&c->input));
     size_t size = (uint32_t)jute_i32(&d);
     if (!d.has_failed && size > packet_bytes_max(z)) {
+        if (z->phase == ZK_PHASE_NEW && zk_refuse_tls(z, input_front(&c->input))) {
+            return false;
+        }
         return refuse_input(z, "a packet is too long, or of another protocol");
     }
     if (d.has_failed || d.rest.size < size) {
@@ -210,9 +210,11 @@ bool zk_take_next(struct zk_client *z)
         return false;
     }
     struct bytes packet = bytes_of(d.rest.data, size);
-    if (!(z->phase == ZK_PHASE_NEW ? zk_handshake_begin(z, packet) : take_request(z, packet))) {
+    bool is_handshake = z->phase == ZK_PHASE_NEW;
+    if (!(is_handshake ? zk_handshake_begin(z, packet) : take_request(z, packet))) {
         return false;
     }
+    zk_count_received(z, packet, is_handshake);
     z->heard_us = c->session.taken_us;
     input_take(&c->input, LENGTH_BYTES + size);
     return true;

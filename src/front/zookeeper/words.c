@@ -1,182 +1,60 @@
 /*
  * A four-letter word takes the place of a connection's first length, and gets text and a close.
  * Monitors parse that text, so its lines are exactly ZooKeeper's.
+ *
+ * Most words read the tree's summary, which is exact and proves that the node serves. A read may
+ * wait behind other clients' commands, though, and a probe that fails gets its node restarted. So
+ * after a moment a node that hears the leader answers by the leader's last figures (ZK-24).
  */
-#include <inttypes.h>
+#include "front/zookeeper/words.h"
 
+#include "base/assert.h"
 #include "base/endian.h"
 #include "base/level.h"
-#include "base/units.h"
-#include "config/address.h"
-#include "front/zookeeper/client.h"
 #include "gateway/session/foreign.h"
-#include "znode/znode.h"
 
 #define WORD_BYTES 4u
 /* Some monitors need the date. It is fixed, so that builds are reproducible. */
 #define VERSION "3.8.0-dougong, built on 2022-02-25 00:00 UTC"
+#define PATIENCE_MS 300u
+#define PATIENCE_TRIPS 3u
+/* Nothing can stand in for what `dump` reads. */
+#define DUMP_PATIENCE_MS 2000u
 
-struct facts {
-    const struct zk_port *port;
-    const struct session *asker;
-    struct znode_summary tree;
+enum need {
+    NEEDS_NOTHING,
+    NEEDS_SERVICE,
+    NEEDS_TRUST, /* and service */
 };
 
 struct zk_word {
     const char *name;
     const char *text; /* starts the answer; NULL if the word is refused */
-    void (*write)(const struct facts *f, struct buf *out);
-    bool reads_tree; /* That also proves that the node can serve. */
+    zk_word_fn *write;
+    enum need need;
 };
-
-/* ---- answers --------------------------------------------------------------------------------- */
-
-static const char *mode(const struct zk_port *port)
-{
-    return router_leader_of(port->server->router, ZK_GROUP) == port->node ? "leader" : "follower";
-}
-
-static uint64_t received(const struct stats *stats)
-{
-    return stats->zookeeper_reads + stats->zookeeper_writes + stats->zookeeper_pings;
-}
-
-static uint64_t node_count(const struct facts *f)
-{
-    return f->tree.nodes > 0 ? f->tree.nodes : ZNODE_BUILT_IN;
-}
-
-static double mean_ms(const struct zk_latency *l)
-{
-    return l->count > 0 ? (double)l->sum_us / (double)l->count / MS_US : 0;
-}
-
-static void write_totals(const struct facts *f, struct buf *out)
-{
-    const struct zk_port *port = f->port;
-    const struct zk_latency *l = &port->latency;
-    buf_printf(out,
-               "Latency min/avg/max: %" PRIu64 "/%.4f/%" PRIu64 "\n",
-               l->min_us / MS_US,
-               mean_ms(l),
-               l->max_us / MS_US);
-    buf_printf(out, "Received: %" PRIu64 "\n", received(port->server->stats));
-    buf_printf(out, "Sent: %" PRIu64 "\n", port->server->stats->zookeeper_sent);
-    buf_printf(out, "Connections: %" PRIu64 "\n", port->connections);
-    buf_printf(out, "Outstanding: %" PRIu64 "\n", port->outstanding);
-    buf_printf(out, "Zxid: 0x%" PRIx64 "\n", f->tree.zxid);
-    buf_printf(out, "Mode: %s\n", mode(port));
-    buf_printf(out, "Node count: %" PRIu64 "\n", node_count(f));
-}
-
-/* A word has no login, so addresses are shown only where a client needs none. */
-static void write_clients(const struct facts *f, bool has_sessions, struct buf *out)
-{
-    const struct omap_node *at = NULL;
-    struct omap_item item;
-    while (!session_is_stranger(f->asker) && omap_next(&f->port->attached, &at, &item)) {
-        const struct zk_client *z = omap_pointer_of(&item);
-        const struct session *session = &z->connection->session;
-        buf_printf(out,
-                   " /%s[1](queued=%" PRIu64 ",recved=%" PRIu64 ",sent=%" PRIu64,
-                   session->client.peer,
-                   session->request_count,
-                   z->received,
-                   z->received - session->request_count + z->events);
-        if (has_sessions) {
-            buf_printf(out,
-                       ",sid=0x%" PRIx64 ",to=%" PRIu32 ",lzxid=0x%" PRIx64,
-                       z->id,
-                       z->timeout_ms,
-                       z->zxid);
-        }
-        buf_append_text(out, ")\n");
-    }
-    buf_append_text(out, "\n");
-}
-
-static void write_stat(const struct facts *f, struct buf *out)
-{
-    write_clients(f, false, out);
-    write_totals(f, out);
-}
-
-static void write_cons(const struct facts *f, struct buf *out)
-{
-    write_clients(f, true, out);
-}
-
-static void write_mntr(const struct facts *f, struct buf *out)
-{
-    const struct zk_port *port = f->port;
-    const struct server *s = port->server;
-    const struct {
-        const char *name;
-        uint64_t value;
-    } rows[] = {
-        {"min_latency", port->latency.min_us / MS_US},
-        {"max_latency", port->latency.max_us / MS_US},
-        {"packets_received", received(s->stats)},
-        {"packets_sent", s->stats->zookeeper_sent},
-        {"num_alive_connections", port->connections},
-        {"outstanding_requests", port->outstanding},
-        {"znode_count", node_count(f)},
-        {"watch_count", watches_count(port->watches).watches},
-        {"ephemerals_count", f->tree.ephemerals},
-        {"approximate_data_size", f->tree.bytes},
-        {"uptime", (env_now_us(s->env) - s->started_us) / MS_US},
-    };
-    buf_printf(out, "zk_server_state\t%s\n", mode(port));
-    buf_printf(out, "zk_avg_latency\t%.4f\n", mean_ms(&port->latency));
-    for (size_t i = 0; i < COUNT_OF(rows); i++) {
-        buf_printf(out, "zk_%s\t%" PRIu64 "\n", rows[i].name, rows[i].value);
-    }
-}
-
-/* There is no tick, but tools expect one. ZooKeeper's shortest timeout is two of them. */
-static void write_conf(const struct facts *f, struct buf *out)
-{
-    const struct client *asker = &f->asker->client;
-    unsigned port = address_port(bytes_of_text(asker->local));
-    buf_printf(out, "%s=%u\n", asker->is_tls ? "secureClientPort" : "clientPort", port);
-    buf_printf(out, "tickTime=%u\nmaxClientCnxns=0\n", f->port->timeouts.min_ms / 2);
-    buf_printf(out, "minSessionTimeout=%u\n", f->port->timeouts.min_ms);
-    buf_printf(out, "maxSessionTimeout=%u\n", f->port->timeouts.max_ms);
-    buf_printf(out, "serverId=%" PRIu32 "\n", f->port->node);
-}
-
-static void write_wchs(const struct facts *f, struct buf *out)
-{
-    struct watches_counts counts = watches_count(f->port->watches);
-    buf_printf(out,
-               "%" PRIu64 " connections watching %" PRIu64 " paths\nTotal watches:%" PRIu64 "\n",
-               counts.watchers,
-               counts.paths,
-               counts.watches);
-}
 
 static const struct zk_word words[] = {
-    {"ruok", "imok", NULL, false},
-    {"envi", "Environment:\nzookeeper.version=" VERSION "\n", NULL, false},
-    {"conf", "", write_conf, false},
-    {"wchs", "", write_wchs, false},
-    {"isro", "rw", NULL, true},
-    {"srvr", "Zookeeper version: " VERSION "\n", write_totals, true},
-    {"stat", "Zookeeper version: " VERSION "\nClients:\n", write_stat, true},
-    {"cons", "", write_cons, true},
-    {"mntr", "zk_version\t" VERSION "\n", write_mntr, true},
-    {.name = "crst"},
-    {.name = "dirs"},
-    {.name = "dump"},
+    {"ruok", "imok", NULL, NEEDS_NOTHING},
+    {"envi", "Environment:\nzookeeper.version=" VERSION "\n", zk_write_envi, NEEDS_NOTHING},
+    {"isro", "rw", NULL, NEEDS_SERVICE},
+    {"srvr", "Zookeeper version: " VERSION "\n", zk_write_srvr, NEEDS_SERVICE},
+    {"stat", "Zookeeper version: " VERSION "\nClients:\n", zk_write_stat, NEEDS_SERVICE},
+    {"mntr", "zk_version\t" VERSION "\n", zk_write_mntr, NEEDS_SERVICE},
+    {"conf", "", zk_write_conf, NEEDS_SERVICE},
+    {"cons", "", zk_write_cons, NEEDS_SERVICE},
+    {"dirs", "", zk_write_dirs, NEEDS_SERVICE},
+    {"wchs", "", zk_write_wchs, NEEDS_SERVICE},
+    {"wchc", "", zk_write_wchc, NEEDS_TRUST},
+    {"wchp", "", zk_write_wchp, NEEDS_TRUST},
+    {"dump", "SessionTracker dump:\n", zk_write_dump, NEEDS_TRUST},
+    {"crst", "Connection stats reset.\n", zk_run_crst, NEEDS_TRUST},
+    {"srst", "Server stats reset.\n", zk_run_srst, NEEDS_TRUST},
+    /* There is no mask for traces, and no digest of the tree. */
     {.name = "gtmk"},
-    {.name = "hash"},
-    {.name = "srst"},
     {.name = "stmk"},
-    {.name = "wchc"},
-    {.name = "wchp"},
+    {.name = "hash"},
 };
-
-/* ---- connections ----------------------------------------------------------------------------- */
 
 const struct zk_word *zk_word_find(struct bytes input)
 {
@@ -188,40 +66,36 @@ const struct zk_word *zk_word_find(struct bytes input)
     return NULL;
 }
 
-void zk_word_begin(struct zk_client *z)
+/* ---- answering ------------------------------------------------------------------------------- */
+
+static bool is_trusted(struct zk_client *z)
 {
     struct session *session = &z->connection->session;
-    enum admission admission =
-        z->word->reads_tree ? session_await_cluster(session, LEVEL_ZOOKEEPER) : ADMISSION_REFUSED;
-    if (admission == ADMISSION_WAITS) {
-        return;
+    if (!acl_is_current(&session->server->acl, env_now_us(session->server->env))) {
+        return false;
     }
-    session->client.must_close = true;
-    if (admission == ADMISSION_REFUSED) {
-        zk_word_end(z, bytes_of(NULL, 0));
-        return;
-    }
-    uint8_t request[sizeof(int32_t)];
-    put_u32_be(request, ZK_SUMMARY);
     session_assume_user(session, z->port->user);
-    zk_submit(z,
-              0,
-              &(struct zk_order){.verb = ZK_VERB_READ, .body = bytes_of(request, sizeof request)});
+    return !session_is_stranger(session) && session_has_right(session, TREE_RIGHT_READ);
 }
 
-void zk_word_end(struct zk_client *z, struct bytes summary)
+static bool is_open(const struct tree_figures *tree)
+{
+    return tree->has_summary && !tree->is_loading && tree->summary.import == 0;
+}
+
+/* The connection does not wait for reads that are still under way. */
+static void answer(struct zk_client *z, struct tree_figures tree)
 {
     const struct zk_word *word = z->word;
-    struct facts f = {.port = z->port, .asker = &z->connection->session};
+    struct zk_facts f = {z->port, z->port->ensemble, z, tree, is_trusted(z)};
     struct buf *out = &z->port->scratch;
-    if (word->text == NULL) {
-        buf_printf(out, "%s is not executed because it is not in the whitelist.\n", word->name);
-    } else if (word->reads_tree &&
-               (!znode_summary_decode(summary, &f.tree) || f.tree.import != 0)) {
+    if (word->need != NEEDS_NOTHING && !is_open(&tree)) {
         buf_append_text(out,
                         word->write == NULL
                             ? "null"
                             : "This ZooKeeper instance is not currently serving requests\n");
+    } else if (word->text == NULL || (word->need == NEEDS_TRUST && !f.is_trusted)) {
+        buf_printf(out, "%s is not executed because it is not in the whitelist.\n", word->name);
     } else {
         buf_append_text(out, word->text);
         if (word->write != NULL) {
@@ -229,4 +103,76 @@ void zk_word_end(struct zk_client *z, struct bytes summary)
         }
     }
     output_take(&z->connection->output, out);
+    list_remove(&z->newcomer_link);
+    session_cut(&z->connection->session);
+    session_mark_dirty(&z->connection->session);
+}
+
+static void answer_without_tree(struct zk_client *z)
+{
+    answer(z, (struct tree_figures){0});
+}
+
+/* ---- waiting --------------------------------------------------------------------------------- */
+
+void zk_word_ask(struct zk_client *z, enum zk_opcode opcode, uint64_t session)
+{
+    uint8_t request[2 * sizeof(int32_t)] = {0};
+    put_u32_be(request, (uint32_t)opcode);
+    struct zk_order order = {
+        .verb = ZK_VERB_READ,
+        .session = session,
+        .body = bytes_of(request, session != 0 ? sizeof request : sizeof(int32_t)),
+    };
+    z->heard_us = z->connection->session.taken_us = env_now_us(z->port->server->env);
+    zk_submit(z, 0, &order);
+}
+
+void zk_word_begin(struct zk_client *z)
+{
+    struct session *session = &z->connection->session;
+    if (z->word->need == NEEDS_NOTHING || zk_port_outage(z->port) != NULL) {
+        answer_without_tree(z);
+        return;
+    }
+    zk_port_add_newcomer(z);
+    enum admission admission = session_await_cluster(session, LEVEL_ZOOKEEPER);
+    if (admission == ADMISSION_REFUSED) {
+        answer_without_tree(z);
+    } else if (admission == ADMISSION_GRANTED) {
+        session->client.must_close = true;
+        zk_word_ask(z, ZK_SUMMARY, 0);
+    }
+}
+
+void zk_word_take(struct zk_client *z, const struct zk_answer *from_tree)
+{
+    if (z->dump != NULL) {
+        if (!zk_dump_take(z, from_tree)) {
+            answer(z, (struct tree_figures){.has_summary = true});
+        }
+        return;
+    }
+    struct tree_figures tree = z->port->ensemble->tree(z->port->ensemble);
+    tree.has_summary = znode_summary_decode(from_tree->body, &tree.summary);
+    tree.is_loading = false;
+    bool dumps = z->word->write == zk_write_dump && is_open(&tree) && is_trusted(z);
+    if (!dumps || !zk_dump_begin(z)) {
+        answer(z, tree);
+    }
+}
+
+void zk_word_tick(struct zk_client *z, bool has_outage, bool has_leader)
+{
+    struct env *env = z->port->server->env;
+    uint64_t floor_ms = z->word->write == zk_write_dump ? DUMP_PATIENCE_MS : PATIENCE_MS;
+    uint64_t due_us = z->heard_us + env_patience_ms(env, floor_ms, PATIENCE_TRIPS) * MS_US;
+    if (has_outage) {
+        answer_without_tree(z);
+    } else if (has_leader && z->routed > 0 && env_now_us(env) >= due_us) {
+        struct tree_figures tree = z->port->ensemble->tree(z->port->ensemble);
+        if (tree.has_summary) {
+            answer(z, tree);
+        }
+    }
 }

@@ -8,6 +8,7 @@
 #include "node/report/blocking.h"
 #include "node/report/readings.h"
 #include "node/version.h"
+#include "node/zookeeper/ensemble.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
 #include "tls/tls.h"
@@ -175,6 +176,17 @@ static void note_zookeeper(struct node *node, uint64_t *figures)
                                       (r.zookeeper.tree.has_stages ? HEALTH_IMPORTS_SUBTREE : 0u);
 }
 
+static void note_lockout(struct node *node, struct health *h)
+{
+    const char *user = node->options.config.zookeeper_user;
+    if (node->cluster.level >= LEVEL_ENSEMBLE) {
+        h->figures[HEALTH_ZK_LOCKOUT] = ensemble_lockout(node->ensemble);
+    }
+    if (h->figures[HEALTH_ZK_LOCKOUT] != LOCKOUT_NONE && user != NULL) {
+        h->zookeeper_user = bytes_of(user, MIN(strlen(user), LIMIT_USER_NAME_BYTES));
+    }
+}
+
 static void note_blocking(const struct node *node, uint64_t *figures)
 {
     struct blocking_times times = node_blocking_times(node);
@@ -253,6 +265,7 @@ void node_report_health(void *owner, struct buf *out)
     note_clients(node, &h);
     note_failures(node, &h);
     note_zookeeper(node, h.figures);
+    note_lockout(node, &h);
     note_blocking(node, h.figures);
     note_hot_key(node, &h);
     list_peers(c, &peers);
@@ -297,6 +310,7 @@ static void hide_clients(const struct node *node, const struct client *client, s
     if (may_run(node, client, list, COUNT_OF(list))) {
         return;
     }
+    h->zookeeper_user = (struct bytes){0};
     for (enum failure_cause cause = 0; cause < FAILURE_CAUSE_COUNT; cause++) {
         h->failures[cause].last = (struct failure){.port = h->failures[cause].last.port};
     }

@@ -1,8 +1,7 @@
 #!/usr/bin/env python3
-"""Watches of ZooKeeper's clients across nodes and faults, and the four-letter words."""
+"""Watches of ZooKeeper's clients across nodes and faults."""
 
 import random
-import socket
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
@@ -10,8 +9,8 @@ from threading import Event
 
 import helpers  # noqa: F401
 import zk
-from lib import REPLY_SECONDS, check, check_eq, free_port, long, run, wait_until
-from members import Members, check_says
+from lib import check, check_eq, free_port, long, run, wait_until
+from members import Members
 
 WATCHDOG_SECONDS = 280
 WAIT_SECONDS = 60
@@ -80,41 +79,6 @@ def test_events_keep_their_place_on_each_node_and_over_a_reconnect():
     check_restoring(*cluster.nodes[2:], writer)
 
 
-def test_four_letter_words():
-    node = start(1).nodes[0]
-    port = node.zk_port
-    check_says(zk.word(port, "srvr"), "Zxid: 0x0\nMode: leader\nNode count: 4\n")
-    client = zk.Client(port)
-    client.ok(zk.create("/a", mode=zk.EPHEMERAL))
-    client.ok(zk.exists("/a", watch=True))
-    line = f" /127.0.0.1:{client.socket.getsockname()[1]}[1](queued=0,recved=3,sent=3"
-    for word, part in {
-        "ruok": "imok",
-        "isro": "rw",
-        "envi": "\nzookeeper.version=3.8.0-",
-        "conf": f"clientPort={port}\n",
-        "srvr": f"Outstanding: 0\nZxid: {client.zxid:#x}\nMode: leader\nNode count: 5\n",
-        "stat": f"Clients:\n{line})\n\nLatency min/avg/max: ",
-        "cons": f"{line},sid={client.session:#x},to=40000,",
-        "mntr": "zk_znode_count\t5\nzk_watch_count\t1\nzk_ephemerals_count\t1\n",
-        "wchs": "1 connections watching 1 paths\nTotal watches:1\n",
-        "dump": "dump is not executed because it is not in the whitelist.\n",
-    }.items():
-        check_says(zk.word(port, word), part)
-    with socket.create_connection(("127.0.0.1", port), REPLY_SECONDS) as netcat:
-        netcat.sendall(b"isro\n")
-        netcat.shutdown(socket.SHUT_WR)
-        check_eq(netcat.recv(9), b"rw", "the answer after the end of the input")
-
-
-def test_words_hide_the_clients_behind_a_password():
-    port = start(1, more=["--requirepass", "secret"]).nodes[0].zk_port
-    with zk.Client(port) as client:
-        client.ok(zk.auth("default:secret"))
-        check_says(zk.word(port, "stat"), "Clients:\n\nLatency")
-        check_eq(zk.word(port, "cons"), "\n", "cons")
-
-
 @contextmanager
 def watched_writes(nodes):
     """Meanwhile, a client of each node must get each change once, on its first connection."""
@@ -157,14 +121,15 @@ def test_watches_outlast_splits_moves_and_elections():
         leader.kill()
 
 
-@long("src/node/node_notify.c", "src/front/zookeeper/words.c")
+@long("src/node/node_notify.c", "src/front/zookeeper/outage.c")
 def test_watches_outlast_the_loss_of_the_majority():
-    cluster = start(3, more=["--request-timeout", "4s"])
+    cluster = start(3, more=["--zookeeper-max-session-timeout", "10m"])
     node, *others = cluster.nodes
-    client = zk.Client(node.zk_port)
+    client = zk.Client(node.zk_port, 600_000)
     client.call(zk.exists("/a", watch=True))
     for other in others:
         other.kill()
+    wait_until(lambda: zk.word(node.zk_port, "isro") == "null", WAIT_SECONDS, "it gives up")
     for word, text in ("srvr", NOT_SERVING), ("isro", "null"), ("ruok", "imok"):
         check_eq(zk.word(node.zk_port, word), text, word)
     time.sleep(STALL_SECONDS)

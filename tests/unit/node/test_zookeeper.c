@@ -232,6 +232,17 @@ TEST(only_so_many_bytes_wait_for_the_login)
     stop(w);
 }
 
+TEST(words_hide_the_clients_from_strangers)
+{
+    struct world *w = world_start("p");
+    caller_open(&owner, w, TIMEOUT_MS);
+    CHECK_EQ(ASK(&owner, ZK_AUTH, LOGIN), ZK_OK);
+    caller_start(&other, w);
+    say(&other, BYTES("cons"));
+    CHECK(bytes_equal_text(buf_bytes(&other.got), "\n"));
+    stop(w);
+}
+
 TEST(strangers_get_only_so_many_sessions)
 {
     struct world *w = world_start("p");
