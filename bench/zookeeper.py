@@ -3,11 +3,12 @@
 
     bench/run zookeeper [--seconds 1] [--repeats 3] [--only TEXT] [--alone]
 
-The sessions are spread evenly over the servers. --only takes a part of a row's name, such as
-"lock", "memory" or "watches". A whole run takes 3 minutes and is saved in build/bench-results.
+The sessions are spread evenly over the servers. --only takes a regular expression for the rows,
+such as "lock|memory". A whole run takes 5 minutes and is saved in build/bench-results.
 """
 
 import argparse
+import re
 import time
 
 from goals import TITLES, Goal, cpu_lines, report, run_all
@@ -27,12 +28,18 @@ IDLE_SECONDS = 10
 CREATE = Rounds("create", SESSIONS, "own", "create")
 WATCHES = Rounds("10,000 watches on one znode fire", 10000, "shared", "watch")
 MEMORY = f"memory (RSS) of all servers with {ZNODES:,} znodes"
+ALTERNATING = [
+    Rounds(f"one session alternates, {depth} under way, {place}", depth, "own", "alternate", 0, far)
+    for depth in (1, 4, 100)
+    for place, far in (("leader", False), ("follower", True))
+]
 GOALS = [
     Goal(Rounds("setData", SESSIONS, "own", "set"), ZooKeeper.name, "rate", 2.0),
     Goal(Rounds("getData", SESSIONS, "own", "get"), ZooKeeper.name, "rate", 1.0),
     Goal(Rounds("lock recipe, own locks", SESSIONS, "own", "lock"), ZooKeeper.name, "rate", 2.0),
     Goal(Rounds("lock recipe, one lock", SESSIONS, "shared", "lock"), ZooKeeper.name, "rate", 2.0),
     Goal(CREATE, ZooKeeper.name, "rate", 2.0),
+    *(Goal(cell, ZooKeeper.name, "rate", 1.0) for cell in ALTERNATING),
 ]
 
 
@@ -52,7 +59,10 @@ class WithPort(Dougong):
 
 class Sessions(Locking):
     def measure(self, cell: Rounds, rounds: int) -> Figures:
+        self.system.find_leader()
         ports = [server.port for server in self.system.servers]
+        if cell.is_on_follower:
+            ports.reverse()
         if isinstance(self.system, WithPort):
             ports = [self.system.ports[port] for port in ports]
         words = [self.program, ports[0], cell.clients, rounds, cell.lock, 0, cell.kind, *ports[1:]]
@@ -67,6 +77,13 @@ class Sessions(Locking):
         self.settle()
         return rate
 
+    def fill(self) -> float:
+        """Returns the memory afterwards. This precedes any row, because it warms ZooKeeper up."""
+        for _ in range(ZNODES // ZNODES_PER_RUN):
+            self.measure(CREATE, ZNODES_PER_RUN)
+        self.settle()
+        return self.resident_mib()
+
     def resident_mib(self) -> float:
         return sum(map(status_bytes, self.system.servers)) / (1 << 20)
 
@@ -79,14 +96,8 @@ def memory_row(when: str, sizes: list[float]) -> Report:
     return [f"| {name} | {texts} | ≤ {MEMORY_SHARE_MAX} × |"], missed
 
 
-def memory(systems: list[Sessions]) -> Report:
-    """This comes first, while both have done the same work. It also warms ZooKeeper up."""
-    loaded = []
-    for each in systems:
-        for _ in range(ZNODES // ZNODES_PER_RUN):
-            each.measure(CREATE, ZNODES_PER_RUN)
-        each.settle()
-        loaded.append(each.resident_mib())
+def memory(systems: list[Sessions], loaded: list[float]) -> Report:
+    """This comes first, while both have done the same work."""
     time.sleep(IDLE_SECONDS)
     idle = [each.resident_mib() for each in systems]
     return joined([memory_row("just created", loaded), memory_row(f"{IDLE_SECONDS} s idle", idle)])
@@ -104,15 +115,16 @@ def watches(systems: list[Sessions]) -> Report:
 
 
 def measure(options: argparse.Namespace) -> Report:
-    only = options.only.lower()
-    goals = [goal for goal in GOALS if only in goal.cell.name.lower()]
+    only = re.compile(options.only, re.IGNORECASE)
+    goals = [goal for goal in GOALS if only.search(goal.cell.name)]
     # Debian cannot install the development files of both variants of the library.
     program = build("zookeeper_load", "-l:libzookeeper_st.so.2")
     with running([WithPort] if options.alone else [WithPort, Original]) as started:
         systems = [Sessions(system, program) for system in started]
-        rows = [memory(systems)] if only in MEMORY.lower() else []
+        loaded = [each.fill() for each in systems]
+        rows = [memory(systems, loaded)] if only.search(MEMORY) else []
         runs = run_all(systems, goals, options)
-        rows += [watches(systems)] if only in WATCHES.name else []
+        rows += [watches(systems)] if only.search(WATCHES.name) else []
     titles = " | ".join(TITLES[each.name] for each in systems)
     head = ["", f"| | {titles} | Required |", "|---|---:|" + "---:|" * len(systems)] if rows else []
     return joined([report(goals, runs), (cpu_lines(goals, runs) + head, []), *rows])

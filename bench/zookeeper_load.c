@@ -1,12 +1,13 @@
 /*
  * Load through ZooKeeper's C library. One thread serves all sessions, which leaves the cores to the
- * servers. Each session has one request under way.
+ * servers. Each client has one request under way.
  *
- *     zookeeper_load PORT CLIENTS ROUNDS own|shared 0 create|set|get|lock|watch PORT PORT
+ *     zookeeper_load PORT CLIENTS ROUNDS own|shared 0 create|set|get|alternate|lock|watch PORT PORT
  *
  * rounds.h explains the arguments. The sessions are spread over the three ports. "lock" is the
  * recipe of lock_recipe.c. With "watch", all sessions watch one node, and a round lasts from
- * sending a change until the last of them has its event.
+ * sending a change until the last of them has its event. With "alternate", all clients share one
+ * session on the first port, which sets and gets one node in turn.
  */
 #include <sys/epoll.h>
 #include <zookeeper/zookeeper.h>
@@ -32,6 +33,7 @@ struct client {
 static const char value[VALUE_BYTES];
 static struct rounds rounds;
 static struct client *clients;
+static size_t sessions;
 static int poller;
 static size_t busy; /* The loop runs until this is 0. */
 static void (*start_round)(struct client *c);
@@ -132,6 +134,12 @@ static void start_set(struct client *c)
 static void start_get(struct client *c)
 {
     check(zoo_aget(c->session, c->node, 0, on_got, c));
+}
+
+static void start_alternate(struct client *c)
+{
+    static size_t turn;
+    (turn++ % 2 == 0 ? start_set : start_get)(c);
 }
 
 /* ---- the lock recipe ------------------------------------------------------------------------- */
@@ -275,6 +283,7 @@ static void run_rounds(const char *kind)
         {"create", start_create},
         {"set", start_set},
         {"get", start_get},
+        {"alternate", start_alternate},
         {"lock", start_lock},
     };
     for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
@@ -288,7 +297,7 @@ static void run_rounds(const char *kind)
         next_round(&clients[i]);
     }
     run();
-    for (size_t i = 0; i < rounds.clients; i++) {
+    for (size_t i = 0; i < sessions; i++) {
         check(zookeeper_close(clients[i].session));
     }
     rounds_print(&rounds);
@@ -297,7 +306,7 @@ static void run_rounds(const char *kind)
 int main(int argc, char **argv)
 {
     if (argc != ROUNDS_ARGUMENTS + SERVERS) {
-        fail("PORT CLIENTS ROUNDS own|shared 0 create|set|get|lock|watch PORT PORT");
+        fail("PORT CLIENTS ROUNDS own|shared 0 create|set|get|alternate|lock|watch PORT PORT");
     }
     const char *kind = argv[ROUNDS_ARGUMENTS];
     const char *ports[SERVERS] = {argv[1], argv[argc - 2], argv[argc - 1]};
@@ -305,7 +314,8 @@ int main(int argc, char **argv)
     zoo_set_debug_level(ZOO_LOG_LEVEL_ERROR);
     poller = epoll_create1(0);
     clients = take(rounds.clients, sizeof *clients);
-    for (size_t i = 0; i < rounds.clients; i++) {
+    sessions = strcmp(kind, "alternate") == 0 ? 1 : rounds.clients;
+    for (size_t i = 0; i < sessions; i++) {
         struct client *c = &clients[i];
         (void)snprintf(c->node, sizeof c->node, "/%s-%zu", kind, rounds.is_shared ? 0 : i);
         open_client(c, ports[i % SERVERS]);
@@ -314,6 +324,9 @@ int main(int argc, char **argv)
         }
     }
     run();
+    for (size_t i = sessions; i < rounds.clients; i++) {
+        clients[i] = clients[0];
+    }
     if (strcmp(kind, "watch") == 0) {
         fire_watches();
     } else {
