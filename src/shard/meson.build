@@ -68,6 +68,7 @@ shard_lib = static_library(
         'writes/proposals.c',
         'writes/space.c',
         'znodes/apply.c',
+        'znodes/contenders.c',
         'znodes/figures.c',
         'znodes/import.c',
         'znodes/loading.c',

@@ -68,6 +68,7 @@ static const struct part parts[] = {
     {PRIVATE(chores), .refuse = shard_watch_chores, .is_idle = shard_chores_are_idle,
      .destroy = shard_chores_deinit, .check = shard_chores_check},
     {PRIVATE(sweeper), .refuse = sweeper_forget, .check = sweeper_check},
+    {PRIVATE(contenders), .init = NULL},
     {PRIVATE(votes), .init = shard_prepared_init, .destroy = shard_prepared_deinit,
      .check = shard_prepared_check},
     {.init = shard_apply_init, .destroy = shard_apply_deinit, .check = shard_apply_check},

@@ -59,6 +59,7 @@ struct shard {
     struct znode_sweeper *sweeper;
     struct backlog_watch *backlog;
     struct runahead *runahead; /* NULL unless it runs */
+    struct contenders *contenders;
     struct active_expiry *expiry;
     struct chores *chores;
     struct eviction *eviction;

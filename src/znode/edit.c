@@ -180,6 +180,7 @@ void znode_remove(struct znode_edit *e, struct znode *parent, struct znode *node
         parent->stat.pzxid = (int64_t)e->summary.zxid;
     }
     count(e, parent, node, -1);
+    e->rows.call->may_pass_lock = node->stat.ephemeral_owner != 0 && parent->stat.children > 0;
 }
 
 void znode_link(struct znode_edit *e, struct znode *parent, const struct znode *node, int step)

@@ -74,6 +74,7 @@ struct znode_call {
     struct znode_summary summary; /* after the operation */
     bool has_new_zxid;            /* Even then there may be no change to report, as for setACL. */
     bool is_unfinished;           /* znode_end_session has left ephemerals. */
+    bool may_pass_lock;           /* It has removed an ephemeral that had siblings. */
 };
 
 enum znode_access {

@@ -405,6 +405,9 @@ bool shard_propose(struct shard *s)
     }
     while (!list_is_empty(&s->proposals.gathered)) {
         struct proposal *p = proposal_of(s->proposals.gathered.next);
+        if (contenders_delay(s, p)) {
+            return true;
+        }
         if (!may_propose(s, p)) {
             reached("shard: entry waits for the window");
             return true;

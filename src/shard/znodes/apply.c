@@ -229,6 +229,9 @@ static bool write_tree(struct run *r)
     if (!znode_write(&r->call, r->order.body, &r->body)) {
         return false;
     }
+    if (r->call.may_pass_lock) {
+        contenders_note_release(r->shard, r->order.body);
+    }
     session.writes++;
     store_session(r, &session);
     return take_reply(r);

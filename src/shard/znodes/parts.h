@@ -17,6 +17,17 @@ struct znode_sweeper {
     struct znode_summary newest;
 };
 
+/* These are hints about the last lock that has changed hands, so they may outlast a leadership. */
+struct contenders {
+    struct shard_timer timer; /* It only causes the turn that ends a delay. */
+    uint64_t lock;            /* a hash of its path */
+    uint64_t proposal;        /* the last that was delayed */
+    uint64_t since_us;        /* of that delay */
+    uint32_t backoff;
+    uint32_t passing; /* So many of the next contenders are not delayed. */
+    bool is_released; /* No write has come since. */
+};
+
 void sweeper_check(const struct shard *s);
 
 #endif

@@ -4,6 +4,7 @@
 
 #include "format/loading.h"
 #include "shard/shard_keys.h"
+#include "shard/writes/proposals.h"
 #include "znode/znode.h"
 
 /* ---- apply.c --------------------------------------------------------------------------------- */
@@ -22,6 +23,13 @@ void shard_znodes_count_order(struct shard *s, size_t bytes, const struct znode_
 bool shard_znodes_list_sessions(const struct lock_table *locks,
                                 struct bytes request,
                                 struct buf *out);
+
+/* ---- contenders.c ---------------------------------------------------------------------------- */
+
+/* Says that this request, which is being applied, has set znode_call.may_pass_lock. */
+void contenders_note_release(struct shard *s, struct bytes request);
+/* Returns true if the first gathered proposal should wait for another write. Overwrites s->args. */
+bool contenders_delay(struct shard *s, const struct proposal *p);
 
 /* ---- import.c -------------------------------------------------------------------------------- */
 

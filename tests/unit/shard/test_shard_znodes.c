@@ -354,3 +354,119 @@ TEST(a_cut_of_an_earlier_level_does_not_name_the_tree)
     CHECK(!participant_has_locks(here->shard->state.participant, DATABASE_ZNODES));
     end();
 }
+
+/* ---- contenders (ZK-26) ---------------------------------------------------------------------- */
+
+static struct zk_order locker;
+static unsigned releases;
+
+static struct zk_order contending(void)
+{
+    return creation(&locker, "/lock/", ZK_MODE_EPHEMERAL_SEQUENTIAL);
+}
+
+static struct zk_order releasing(void)
+{
+    char path[32];
+    (void)snprintf(path, sizeof path, "/lock/%010u", releases++);
+    begin_packet(ZK_DELETE, path);
+    jute_put_i32(&packet, ZK_ANY_VERSION);
+    return next_write(&locker);
+}
+
+static void begin_after_release(unsigned contenders)
+{
+    begin();
+    locker = connect_to(0);
+    releases = 0;
+    check_done(creation(&locker, "/lock", ZK_MODE_PLAIN));
+    for (unsigned i = 0; i < contenders; i++) {
+        check_done(contending());
+    }
+    check_done(releasing());
+}
+
+static bool is_delayed(struct ask *a, struct zk_order order)
+{
+    uint64_t entries = here->replica.index_last;
+    send_order(a, order);
+    world_turn(here);
+    return here->replica.index_last == entries;
+}
+
+static void check_prompt(struct zk_order order)
+{
+    struct ask a;
+    CHECK(!is_delayed(&a, order));
+    CHECK_EQ(await_answer(&a).error, ZK_OK);
+}
+
+/* Returns how many contenders were delayed. */
+static unsigned hand_over(unsigned times, uint64_t held_ms, uint64_t commit_ms)
+{
+    unsigned delays = 0;
+    for (unsigned i = 0; i < times; i++) {
+        struct ask create;
+        struct ask release;
+        delays += is_delayed(&create, contending()) ? 1 : 0;
+        fake_env_advance(&here->env, held_ms);
+        world_turn(here);
+        CHECK(!is_delayed(&release, releasing()));
+        fake_env_advance(&here->env, commit_ms);
+        CHECK_EQ(await_answer(&create).error, ZK_OK);
+        CHECK_EQ(await_answer(&release).error, ZK_OK);
+    }
+    return delays;
+}
+
+TEST(a_busy_lock_changes_hands_with_one_entry)
+{
+    begin_after_release(3);
+    uint64_t entries = here->replica.index_last;
+    CHECK_EQ(hand_over(20, 1, 1), 20);
+    CHECK_EQ(here->replica.index_last - entries, 20);
+    end();
+}
+
+TEST(a_contender_waits_for_two_milliseconds_at_most)
+{
+    struct ask a;
+    begin_after_release(2);
+    CHECK(is_delayed(&a, contending()));
+    fake_env_advance(&here->env, 2);
+    CHECK_EQ(await_answer(&a).error, ZK_OK);
+    end();
+}
+
+TEST(delays_in_vain_become_rare_until_one_pays)
+{
+    begin_after_release(3);
+    CHECK_EQ(hand_over(15, 3, 5), 4);
+    CHECK_EQ(hand_over(16 + 32, 1, 0), 2);
+    CHECK_EQ(hand_over(10, 1, 1), 10);
+    end();
+}
+
+TEST(only_a_contender_with_others_ahead_is_delayed)
+{
+    begin_after_release(3);
+    check_prompt(creation(&locker, "/other", ZK_MODE_EPHEMERAL_SEQUENTIAL));
+    check_prompt(releasing());
+    check_prompt(releasing());
+    check_prompt(contending());
+    check_prompt(contending());
+    check_prompt(releasing());
+    check_prompt(creation(&locker, "/lock/", ZK_MODE_SEQUENTIAL));
+    end();
+}
+
+TEST(a_deposed_leader_refuses_a_delayed_contender)
+{
+    struct ask a;
+    begin_after_release(2);
+    CHECK(is_delayed(&a, contending()));
+    world_lose(here);
+    CHECK(a.is_done && a.verdict == SHARD_REFUSED);
+    buf_deinit(&a.reply);
+    end();
+}

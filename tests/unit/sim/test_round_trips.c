@@ -286,6 +286,125 @@ static uint64_t zookeeper(struct scene *s, const char *letters)
     return now_us(s) - began_us;
 }
 
+/* ---- ZooKeeper's lock recipe ----------------------------------------------------------------- */
+
+#define CONTENDERS 12u
+#define HAND_OVERS 120u
+
+struct contender {
+    struct testbed_client client;
+    enum zk_mode mode;
+    unsigned number; /* of its znode */
+};
+
+static uint64_t hand_overs_left;
+
+/* The xid is the opcode, so that a reply tells the step. */
+static void send_step(struct contender *c, enum zk_opcode opcode)
+{
+    struct buf *out = &c->client.output;
+    char path[WORD_BYTES] = "/";
+    if (opcode == ZK_DELETE || opcode == ZK_GET_DATA) {
+        (void)snprintf(path, sizeof path, "/%010u", c->number - (opcode == ZK_GET_DATA ? 1 : 0));
+    }
+    size_t begin = jute_begin_packet(out);
+    jute_put_i32(out, opcode);
+    jute_put_i32(out, opcode);
+    jute_put_bytes(out, bytes_of_text(path));
+    if (opcode == ZK_CREATE) {
+        jute_put_i32(out, 0); /* data */
+        jute_put_i32(out, 1); /* entries of the ACL */
+        jute_put_i32(out, ZK_MAY_ALL);
+        jute_put_bytes(out, bytes_of_text("world"));
+        jute_put_bytes(out, bytes_of_text("anyone"));
+        jute_put_i32(out, (int32_t)c->mode);
+    } else if (opcode == ZK_DELETE) {
+        jute_put_i32(out, ZK_ANY_VERSION);
+    } else {
+        jute_put_bool(out, opcode == ZK_GET_DATA);
+    }
+    jute_end_packet(out, begin);
+}
+
+static unsigned number_in(struct bytes name)
+{
+    unsigned number = 0;
+    for (size_t i = 1; i < name.size; i++) {
+        number = 10 * number + (unsigned)(name.data[i] - '0');
+    }
+    return number;
+}
+
+static void follow_recipe(struct testbed_client *client)
+{
+    struct contender *c = container_of(client, struct contender, client);
+    struct decoder d = decoder_of(buf_bytes(&client->reply));
+    int32_t step = jute_i32(&d);
+    (void)jute_i64(&d);
+    int32_t error = jute_i32(&d);
+    CHECK(error == ZK_OK || (error == ZK_NO_NODE && step == ZK_GET_DATA));
+    client->awaited++;
+    if (step == ZK_DELETE) {
+        hand_overs_left -= MIN(hand_overs_left, 1);
+        send_step(c, ZK_CREATE);
+    } else if (step == ZK_GET_CHILDREN) {
+        bool is_first = true;
+        for (uint32_t left = jute_count(&d); left > 0; left--) {
+            is_first &= number_in(jute_bytes(&d)) >= c->number;
+        }
+        send_step(c, is_first ? ZK_DELETE : ZK_GET_DATA);
+    } else if (step != ZK_GET_DATA || error != ZK_OK) {
+        c->number = step == ZK_CREATE ? number_in(jute_bytes(&d)) : c->number;
+        send_step(c, ZK_GET_CHILDREN);
+    }
+}
+
+/* Here the nodes are near each other, so the syncs count. */
+static double syncs_per_hand_over(enum zk_mode mode)
+{
+    static const struct sim_prices prices = {.sync_wait_us = MS_US};
+    struct contender contenders[CONTENDERS];
+    struct testbed *t = testbed_create(&(struct testbed_options){
+        .seed = 1,
+        .founders = NODES,
+        .groups = 1,
+        .prices = &prices,
+        .latency_us_max = 50,
+        .log_segment_bytes = MIB,
+        .has_zookeeper = true,
+    });
+    testbed_grow(t, NODES);
+    for (unsigned i = 0; i < CONTENDERS; i++) {
+        open_zk_session(&(struct scene){t, .machine = i % NODES}, &contenders[i].client);
+    }
+    testbed_run_for(t, REST_US);
+    uint64_t began_us = t->world.now_us;
+    hand_overs_left = HAND_OVERS;
+    for (struct contender *c = contenders; c < contenders + CONTENDERS; c++) {
+        c->mode = mode;
+        c->client.replied = follow_recipe;
+        c->client.awaited++;
+        send_step(c, ZK_CREATE);
+        testbed_flush(&c->client);
+    }
+    testbed_run_until_zero(t, &hand_overs_left);
+    uint64_t each_us = (t->world.now_us - began_us) / HAND_OVERS;
+    for (unsigned i = 0; i < CONTENDERS; i++) {
+        testbed_hang_up(&contenders[i].client);
+    }
+    testbed_destroy(t);
+    return (double)each_us / (double)prices.sync_wait_us;
+}
+
+/* A queue of persistent znodes is not taken for a lock, so it shows what ZK-26 gains. */
+TEST(a_busy_lock_changes_hands_with_one_sync)
+{
+    double plain = syncs_per_hand_over(ZK_MODE_SEQUENTIAL);
+    double delayed = syncs_per_hand_over(ZK_MODE_EPHEMERAL_SEQUENTIAL);
+    printf("a hand-over takes as long as %.2f syncs, and %.2f without delays\n", delayed, plain);
+    CHECK(delayed < 1.5 && plain > 1.9);
+}
+
 /* ---- the table ------------------------------------------------------------------------------- */
 
 struct row {
