@@ -72,7 +72,8 @@ TEST(golden_bytes)
     ann->born = 0x102;
     ann->salt.cost = 15;
     memcpy(ann->salt.bytes, "0123456789abcdef", SALT_BYTES);
-    memset(&ann->passwords[0], 'H', 2 * sizeof(struct digest));
+    memset(&ann->passwords[0].hash, 'H', sizeof(struct digest));
+    ann->passwords[0].tag = ann->passwords[0].hash;
     check_golden(&users);
     CHECK(users_decode(&users, bytes_of(golden, sizeof golden - 1)));
     CHECK(!users.all[0]->passwords[0].is_remembered);

@@ -638,3 +638,14 @@ TEST(a_lost_version_is_not_given_to_another_change)
     CHECK_EQ(w.acl.version, 1);
     stop();
 }
+
+TEST(a_sasl_secret_waits_for_its_level)
+{
+    start(ACL_OPEN, NULL);
+    w.acl.offers_sasl = true;
+    for (w.level = LEVEL_SASL - 1; w.level <= LEVEL_SASL; w.level++) {
+        CHECK(ask("ACL SETUSER default >a")[0] == '+');
+        CHECK_EQ(acl_has_sasl_secrets(&w.acl, users_default(&w.acl.users)), w.level == LEVEL_SASL);
+    }
+    stop();
+}
