@@ -173,6 +173,9 @@ static enum status settle_source(const struct parser *p,
                               "a switch that is repeated must delete nothing; give --flush only to "
                               "the run without --switch");
     }
+    if (o->uses_sasl && (o->zookeeper == NULL || o->source.user == NULL)) {
+        return options_refuse(error, "--source-sasl needs --zookeeper and --source-user");
+    }
     if (o->replaces && o->follow == NULL) {
         return options_refuse(error, "--replace needs --follow");
     }

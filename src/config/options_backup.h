@@ -70,6 +70,7 @@ struct options_import {
     bool switches;
     bool accepts_loss;
     bool replaces;
+    bool uses_sasl;
     bool flushes;
 };
 

@@ -693,6 +693,8 @@ const struct option options_import_table[] = {
      .help = "the key of --source-cert."},
     {"--source-user", "NAME", OPTION_TEXT, offsetof(struct options_import, source.user),
      .help = "the user at the source, if not `default`. For ZooKeeper, that of a digest."},
+    {"--source-sasl", NULL, OPTION_FLAG, offsetof(struct options_import, uses_sasl),
+     .help = "with --zookeeper: log in by SASL with DIGEST-MD5 instead of a digest."},
     {"--source-pass", "PASSWORD", OPTION_SECRET, offsetof(struct options_import, source.pass),
      .help = "the password at the source. Default: the environment variable\n"
              "DOUGONG_SOURCE_AUTH."},

@@ -18,6 +18,7 @@ struct import_options {
     bool accepts_loss; /* The switch does without masters that are lost. */
     bool replaces;     /* A master that may lack writes of the copy still overwrites it. */
     bool flushes;      /* The cluster is emptied first. */
+    bool uses_sasl;    /* The login at a ZooKeeper is no digest. */
 };
 
 struct import_dump {

@@ -20,6 +20,7 @@ migrate_lib = static_library(
         'target.c',
         'uncertain.c',
         'zookeeper/copy.c',
+        'zookeeper/sasl.c',
         'zookeeper/walk.c',
     ),
     include_directories: root_inc,

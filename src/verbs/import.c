@@ -47,6 +47,7 @@ static int run(const struct options_import *o, struct asker *cluster, struct ask
                                     .note = progress_note,
                                     .progress = show_progress,
                                     .skips = o->skips,
+                                    .uses_sasl = o->uses_sasl,
                                     .accepts_loss = o->accepts_loss,
                                     .replaces = o->replaces,
                                     .flushes = o->flushes};

@@ -49,6 +49,7 @@ struct copy {
     uint64_t queued;
     struct client_window window;
     bool awaits_all;
+    bool needs_sasl; /* An ACL needs LEVEL_SASL. */
     uint64_t batch_names;
     uint64_t obstacles;
     uint64_t left_out;   /* a sum over their paths, which each walk must arrive at */
@@ -232,7 +233,8 @@ static bool is_masked(struct bytes acl)
 static const char *obstacle_of(struct copy *c, const struct walked *node)
 {
     if (node->error != ZK_OK) {
-        return "may not be read; give ZooKeeper's superuser as --source-user";
+        return "may not be read; give ZooKeeper's superuser as --source-user, or its owner with "
+               "--source-sasl or --source-cert";
     }
     if (node->stat.ephemeral_owner != 0) {
         return "is ephemeral; stop its client, and let the session end";
@@ -250,6 +252,8 @@ static const char *obstacle_of(struct copy *c, const struct walked *node)
         return "has an ACL that is too long, or a scheme other than world, ip, digest, sasl and "
                "x509";
     }
+    c->needs_sasl = c->needs_sasl ||
+                    !znode_acl_resolve(node->acl, (struct bytes){0}, LEVEL_SASL - 1, &c->scratch);
     return NULL;
 }
 
@@ -335,6 +339,31 @@ static enum status on_ancestor(void *ctx, const struct walked *node)
 }
 
 /* ---- the whole ------------------------------------------------------------------------------- */
+
+static enum status read_report(struct client_link *link, struct loading_report *out_of_tree)
+{
+    struct client_reply reply = {0};
+    enum status s = client_call(link, &reply, NULL, "LOAD STATE");
+    struct decoder d = decoder_of(reply.value.text);
+    for (unsigned group = 0; group <= ZK_GROUP && s == STATUS_OK; group++) {
+        loading_report_decode(&d, out_of_tree);
+    }
+    return s;
+}
+
+/* Otherwise the import would fail only after it has closed the tree, or flushed it. */
+static enum status check_sasl_level(void *context)
+{
+    struct client_link *link = context;
+    struct loading_report report = {0};
+    enum status s = read_report(link, &report);
+    if (s == STATUS_OK && report.level < LEVEL_SASL) {
+        return error_set(&link->error,
+                         STATUS_INVALID,
+                         "ACLs with sasl or x509 can be imported once all nodes are upgraded");
+    }
+    return s;
+}
 
 static enum status survey(struct copy *c)
 {
@@ -475,6 +504,7 @@ enum status import_znodes(const struct import_options *o, struct walk_source *so
     enum status s = c.link->connect(c.link);
     s = s == STATUS_OK ? walker_connect(&c.walker) : s;
     s = s == STATUS_OK ? survey(&c) : s;
+    s = s == STATUS_OK && c.needs_sasl ? persist(c.link, check_sasl_level, c.link) : s;
     s = s == STATUS_OK ? close_tree(&c) : s;
     s = s == STATUS_OK ? fill(&c) : s;
     for (; c.answered < c.queued; c.answered++) {
@@ -490,14 +520,9 @@ enum status import_znodes(const struct import_options *o, struct walk_source *so
 
 enum status import_znodes_abort(struct client_link *link)
 {
-    struct client_reply reply = {0};
     struct loading_report report = {0};
     /* A cluster without a tree may not know the step. */
-    enum status s = client_call(link, &reply, NULL, "LOAD STATE");
-    struct decoder d = decoder_of(reply.value.text);
-    for (unsigned group = 0; group <= ZK_GROUP && s == STATUS_OK; group++) {
-        loading_report_decode(&d, &report);
-    }
+    enum status s = read_report(link, &report);
     if (report.keys[DATABASE_ZNODES] > 0) {
         s = ask(link, &(struct znode_step){ZNODE_STEP_ABORT, .run = 1});
     } else if (s == STATUS_OK) {

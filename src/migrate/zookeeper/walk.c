@@ -1,5 +1,6 @@
 #include "migrate/zookeeper/walk.h"
 
+#include "migrate/zookeeper/sasl.h"
 #include "znode/path.h"
 
 #define SESSION_TIMEOUT_MS 40000
@@ -71,10 +72,10 @@ static enum status read_reply(struct walker *w, int32_t xid, struct bytes *out_r
         w->zxid = (uint64_t)zxid;
     }
     if (error == ZK_AUTH_FAILED || error == ZK_AUTH_REQUIRED) {
-        return error_set(&w->link->error,
-                         STATUS_INVALID,
-                         "the source wants another login; only digests can be given, with "
-                         "--source-user");
+        return error_set(
+            &w->link->error,
+            STATUS_INVALID,
+            "the source wants another login; give --source-user, and for SASL also --source-sasl");
     }
     bool is_known = error == ZK_OK || error == ZK_NO_NODE || error == ZK_NO_AUTH;
     return is_known ? s : error_set(&w->link->error, STATUS_IO, "the source has error %d", error);
@@ -117,6 +118,9 @@ static enum status open_session(void *context)
     w->xid_sent = w->xid_read = 0;
     enum status s = w->source->connect(w->source);
     s = s == STATUS_OK ? shake_hands(w) : s;
+    if (s == STATUS_OK && w->source->sasl != NULL) {
+        return walk_log_in_by_sasl(w->source, &w->link->error);
+    }
     return s == STATUS_OK && w->source->login.size > 0 ? log_in(w) : s;
 }
 

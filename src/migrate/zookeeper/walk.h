@@ -2,6 +2,7 @@
 #ifndef MIGRATE_ZOOKEEPER_WALK_H
 #define MIGRATE_ZOOKEEPER_WALK_H
 
+#include "acl/digest_md5.h"
 #include "client/retry.h"
 #include "protocol/jute.h"
 
@@ -18,7 +19,8 @@ struct walk_source {
     void (*send)(struct walk_source *s, struct bytes bytes);
     /* Lends exactly so many bytes until the next read. */
     enum status (*read)(struct walk_source *s, size_t size, struct bytes *out_bytes);
-    struct bytes login; /* user:password for a digest, or nothing */
+    struct digest_md5_client *sasl; /* If not NULL, this logs in. Its nonce is random. */
+    struct bytes login;             /* user:password for a digest, or nothing */
     uint32_t servers;
     struct bytes top; /* the path of what is to be copied */
 };

@@ -1,5 +1,8 @@
 #include "verbs/net/ensemble.h"
 
+#include <sys/random.h>
+
+#include "base/assert.h"
 #include "base/list.h"
 #include "config/options_backup.h"
 #include "verbs/net/link.h"
@@ -51,6 +54,14 @@ enum status ensemble_import(const struct import_options *import,
     };
     if (servers->user == NULL && servers->password[0] != '\0') {
         return error_set(e.error, STATUS_INVALID, "a password for ZooKeeper needs --source-user");
+    }
+    struct digest_md5_client sasl;
+    if (import->uses_sasl && servers->user != NULL) {
+        int failed = getentropy(&sasl.nonce, sizeof sasl.nonce);
+        ensure(failed == 0);
+        sasl.user = bytes_of_text(servers->user);
+        sasl.secret = digest_md5_secret(sasl.user, bytes_of_text(servers->password));
+        e.port.sasl = &sasl;
     }
     struct buf login = buf_empty(BUF_UNBOUNDED);
     if (servers->user != NULL) {

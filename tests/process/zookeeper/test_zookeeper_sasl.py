@@ -10,10 +10,11 @@ from typing import Any
 
 import helpers  # noqa: F401
 import zk
-from certificates import await_line, log_of, must
+from certificates import await_line, log_of, must, path, tool
 from lib import BINARY, check, check_eq, long, run, temp_dir, wait_until
 from zk_sasl import (
     RIGHTS,
+    SecuredZooKeeper,
     connect,
     issue,
     log_in,
@@ -108,6 +109,37 @@ def test_which_passwords_serve() -> None:
     check_eq(node.client().call("CONFIG", "SET", "requirepass", "other"), "OK", "a new password")
     check(admits(node, "default", "other"), "the new password is refused")
     check(not admits(node, "default", "sesame"), "the replaced --requirepass still holds")
+
+
+def check_import(source: Any) -> None:
+    owner = connect(source, "zoë", "app")
+    owner.ok(zk.create("/s", acl=[(zk.ALL, "sasl", "zoë"), (zk.READ, "sasl", "nn/host@REALM")]))
+    owner.ok(zk.create("/s/x", acl=[(zk.ALL, "x509", "CN=app"), (zk.READ, "x509", "cn=a, o=b")]))
+    node = secured_node("zoë")
+    plain = [f"127.0.0.1:{source.zk_port}"]
+    tls = [f"127.0.0.1:{source.zk_tls_port}", "--source-tls", "--source-cacert", path("ca.crt")]
+    tls += ["--source-cert", path("app.crt"), "--source-key", path("app.key")]
+    login = ["--source-sasl", "--source-user", "zoë", "--source-pass"]
+    for words, wanted in [
+        ([*plain, "--source-sasl"], "needs --zookeeper and --source-user"),
+        ([*plain, *login, "wrong"], "does not confirm the login"),
+        (tls, "/s may not be read"),
+        ([*plain, *login, "café"], "/s/x may not be read"),
+        ([*tls, *login, "café"], "imported and compared"),
+    ]:
+        done = tool(BINARY, "import", "--connect", f"127.0.0.1:{node.port}", "--zookeeper", *words)
+        check(wanted in done.stdout + done.stderr, f"{words}: {done.stderr}")
+    check_eq(zk.tree_of(connect(node, "zoë", "app"), "/s"), zk.tree_of(owner, "/s"), "the copy")
+    check_eq(errors(connect(node), zk.get("/s"), zk.get("/s/x")), [zk.NO_AUTH] * 2, "a stranger")
+
+
+def test_an_import_logs_in_and_keeps_the_acls() -> None:
+    check_import(secured_node("zoë"))
+
+
+@long("src/migrate/zookeeper/", "src/acl/digest_md5.c")
+def test_an_import_from_a_secured_zookeeper() -> None:
+    check_import(SecuredZooKeeper().start())
 
 
 @long("src/acl/", "src/gateway/catalog/users.c", "src/front/zookeeper/sasl.c")
