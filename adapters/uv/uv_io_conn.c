@@ -299,16 +299,9 @@ static void on_closed(struct env_conn *inner)
     conn_destroy(c);
 }
 
-/* A peer has no broken(), so that it gets all input that has come before a reset. */
-static const struct env_conn_events peer_events = {
+/* broken() comes only if the owner has one. */
+static const struct env_conn_events inner_events = {
     .connected = on_connected,
-    .read = on_read,
-    .ended = on_ended,
-    .drained = on_drained,
-    .closed = on_closed,
-};
-
-static const struct env_conn_events client_events = {
     .read = on_read,
     .ended = on_ended,
     .broken = on_broken,
@@ -434,7 +427,7 @@ struct env_conn *uv_io_wrap(struct uv_io *io,
                           .use.is_peer = is_peer};
     c->socket = io_socket_acquire(choose_thread(io, is_peer), listener, fd, c);
     list_append(&io->conns, &c->link);
-    inner->events = is_peer ? &peer_events : &client_events;
+    inner->events = &inner_events;
     inner->owner = c;
     return &c->outer;
 }

@@ -40,7 +40,8 @@ struct goodbye {
 };
 
 struct conn {
-    struct env_conn port; /* must be first */
+    struct env_conn port;         /* must be first */
+    const struct env_conn *shown; /* what its owner sees: `port`, or the threads' filter */
     uv_tcp_t tcp;
     struct uv_dial *dial;    /* NULL unless connected() or ended() is owed */
     char *local;             /* NULL unless a wildcard listener has accepted it */
@@ -171,6 +172,12 @@ static void on_goodbye(uv_shutdown_t *request, int status)
 
 /* ---- breaking -------------------------------------------------------------------------------- */
 
+/* This may change, because TLS learns only after its handshake what its own owner wants. */
+static bool wants_broken(const struct conn *c)
+{
+    return c->shown->events->broken != NULL;
+}
+
 /* broken() must close the connection, which ensures that it is called only once. */
 static void tell_broken(struct conn *c)
 {
@@ -181,7 +188,7 @@ static void tell_broken(struct conn *c)
 void uv_net_hung_up(struct env_conn *port)
 {
     struct conn *c = conn_of(port);
-    if (!is_silent(c)) {
+    if (!is_silent(c) && wants_broken(c)) {
         note_broken(c, "poll", UV_ECONNRESET);
         tell_broken(c);
     }
@@ -192,14 +199,14 @@ static void write_failed(struct conn *c, int error)
 {
     int fd = -1;
     note_broken(c, "write", error);
-    if (c->port.events->broken != NULL && uv_fileno((uv_handle_t *)&c->tcp, &fd) == 0) {
+    if (wants_broken(c) && uv_fileno((uv_handle_t *)&c->tcp, &fd) == 0) {
         (void)shutdown(fd, SHUT_RDWR); /* fails harmlessly if already broken */
     }
 }
 
 static void watch_hangup(struct conn *c, int fd)
 {
-    if (c->port.events->broken != NULL && !c->is_closing) {
+    if (wants_broken(c) && !c->is_closing) {
         uv_hangup_watch(uv_env_of(c->port.env), fd, &c->port);
     }
 }
@@ -225,7 +232,7 @@ static void on_end(struct conn *c, int error)
         close_handle_if_done(c);
     } else if (is_silent(c)) {
         return;
-    } else if (c->is_broken && c->port.events->broken != NULL) {
+    } else if (c->is_broken && wants_broken(c)) {
         tell_broken(c);
     } else {
         c->port.events->ended(&c->port);
@@ -456,10 +463,10 @@ static void accept_conn(struct listener *l, int fd, const struct sockaddr_storag
     uv_address_format(peer, text, sizeof text);
     bool has_threads = l->port->allows_threads && env->io != NULL;
     struct env_conn *port = has_threads ? uv_io_wrap(env->io, l->port, &c->port, fd) : &c->port;
+    c->shown = port;
     port->local = find_local(l, c, fd);
     l->port->accepted(l->port, port, text);
     ensure(port->events != NULL);
-    ensure(!has_threads || c->is_closing || (port->events->broken == NULL) == l->port->is_reserved);
     watch_hangup(c, fd);
     if (!c->is_closing && !c->is_paused) {
         start_reading(c);
@@ -647,6 +654,7 @@ struct env_conn *uv_net_connect(struct env *port,
     struct conn *c = conn_create(env, NULL);
     bool has_threads = env->io != NULL && events->broken == NULL;
     struct env_conn *shown = has_threads ? uv_io_wrap(env->io, NULL, &c->port, -1) : &c->port;
+    c->shown = shown;
     shown->events = events;
     shown->owner = owner;
     c->dial = uv_dial_start(&c->port,

@@ -12,6 +12,8 @@
 /* This group has slot 0, and keeps it in every split (ZK-4). */
 #define ZK_GROUP 1u
 #define ZK_SECRET_BYTES 16u
+/* From LEVEL_SESSION_USERS, a CLOSE with this number passes the writes that are missing. */
+#define ZK_ANY_NUMBER 0u
 
 /* These numbers are stored on disk, so only append to them. */
 enum zk_verb {

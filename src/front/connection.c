@@ -155,6 +155,14 @@ void connection_pause_or_resume(struct connection *c)
     }
 }
 
+static void discard_input(struct connection *c)
+{
+    if (c->zk != NULL) {
+        zk_discard_input(c->zk, bytes_of(NULL, 0));
+    }
+    input_clear(&c->input);
+}
+
 static bool take_next(struct connection *c)
 {
     return c->zk != NULL ? zk_take_next(c->zk) : resp_take_next(c);
@@ -171,7 +179,7 @@ void connection_take_input(struct connection *c)
         return; /* a command closed the connection and freed its input */
     }
     if (c->session.client.must_close) {
-        input_clear(&c->input); /* the remaining input never runs */
+        discard_input(c); /* the remaining input never runs */
     }
     if (!connection_has_unrun_input(c)) {
         session_reset_deadline(&c->session);
@@ -216,7 +224,7 @@ void connection_evict(struct connection *c)
     session_note_failure(&c->session, FAILURE_BUFFERS, "this connection held the most");
     c->is_evicted = true;
     c->evicted_us = env_now_us(f->env);
-    input_clear(&c->input);
+    discard_input(c);
     bool was_all_told = !output_drop_waiting(&c->output) && !session_is_busy(&c->session);
     cut(c,
         was_all_told ? STATUS_BUSY : STATUS_OUTCOME_UNKNOWN,
@@ -372,6 +380,9 @@ static void on_read(struct env_conn *conn, struct bytes bytes)
     f->server->stats->input_bytes += bytes.size;
     f->server->stats->socket_reads++;
     if (c->session.client.must_close || f->server->is_stopping) {
+        if (c->zk != NULL) {
+            zk_discard_input(c->zk, bytes);
+        }
         return; /* input after QUIT or a protocol error is ignored */
     }
     uint64_t started_us = env_now_us(f->env);
@@ -433,7 +444,7 @@ static const struct env_conn_events socket_events = {
 static void on_first_read(struct env_conn *conn, struct bytes bytes)
 {
     struct connection *c = conn->owner;
-    if (bytes.size > 0 && bytes.data[0] == TLS_FIRST_BYTE && c->zk == NULL) {
+    if (bytes.size > 0 && bytes.data[0] == TLS_FIRST_BYTE) {
         session_note_failure(&c->session, FAILURE_TLS, "it speaks TLS, but this port does not");
     }
     conn->events = &socket_events;
@@ -448,6 +459,14 @@ static const struct env_conn_events first_events = {
     .closed = on_closed,
 };
 
+/* Without broken(), all input that has come before a reset is read, and so is a close (ZK-27). */
+static const struct env_conn_events zookeeper_events = {
+    .read = on_read,
+    .ended = on_ended,
+    .drained = on_drained,
+    .closed = on_closed,
+};
+
 struct connection *connection_accept(struct front *f,
                                      struct env_conn *conn,
                                      const char *peer,
@@ -458,7 +477,7 @@ struct connection *connection_accept(struct front *f,
     c->front = f;
     c->conn = conn;
     list_init(&c->cork_link);
-    conn->events = &first_events;
+    conn->events = listener->is_zookeeper ? &zookeeper_events : &first_events;
     conn->owner = c;
     bytes_copy(c->local, bytes_of_text(local));
     session_init(&c->session, f->server, peer, c->local);

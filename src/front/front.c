@@ -139,6 +139,8 @@ static void stop_due(struct env_timer *timer)
 void front_stop(struct front *f)
 {
     f->stop_timer.cb = stop_due;
+    /* A close may have arrived behind requests that are not taken, or not even read (ZK-27). */
+    f->server->sends_clients_away |= zk_port_has_clients(f->zookeeper);
     if (server_begin_stop(f->server)) {
         env_timer_start(f->env, &f->stop_timer, SERVER_GRACE_MS);
     } else {
@@ -162,6 +164,9 @@ bool front_is_stopped(const struct front *f)
     if (f->is_out_of_time) {
         return true;
     }
+    if (zk_port_has_clients(f->zookeeper) || zk_port_has_reports(f->zookeeper)) {
+        return false; /* Each of these connections may leave a report when it closes. */
+    }
     if (!list_is_empty(&f->background)) {
         return false; /* front_close_all would close all of them in one turn. */
     }
@@ -179,6 +184,7 @@ void front_close_all(struct front *f)
     list_each(link, &f->server->sessions) {
         connection_abandon(connection_of(link));
     }
+    zk_port_stop(f->zookeeper);
     hasher_stop(&f->server->acl.hasher);
 }
 

@@ -14,6 +14,8 @@ front_lib = static_library(
         'resp/requests.c',
         'spare.c',
         'zookeeper/client.c',
+        'zookeeper/closing.c',
+        'zookeeper/reports.c',
         'zookeeper/handshake.c',
         'zookeeper/lockout.c',
         'zookeeper/logged_reads.c',

@@ -390,25 +390,22 @@ const struct env_ops tls_conn_ops = {
 
 const struct env_conn_events *tls_conn_inner_events(const struct tls_conn *c)
 {
-    static const struct env_conn_events events[] = {
-        [TLS_PORT_CLIENTS] =
-            {
-                .read = on_read,
-                .ended = on_ended,
-                .broken = on_broken,
-                .drained = on_drained,
-                .closed = on_closed,
-            },
-        [TLS_PORT_PEERS] =
-            {
-                .connected = tls_handshake_connected,
-                .read = on_read,
-                .ended = on_ended,
-                .drained = on_drained,
-                .closed = on_closed,
-            },
+    static const struct env_conn_events with_broken = {
+        .read = on_read,
+        .ended = on_ended,
+        .broken = on_broken,
+        .drained = on_drained,
+        .closed = on_closed,
     };
-    return &events[tls_conn_port(c) == TLS_PORT_PEERS ? TLS_PORT_PEERS : TLS_PORT_CLIENTS];
+    static const struct env_conn_events without_broken = {
+        .connected = tls_handshake_connected,
+        .read = on_read,
+        .ended = on_ended,
+        .drained = on_drained,
+        .closed = on_closed,
+    };
+    bool wants_all_input = c->state == TLS_STATE_OPEN && c->outer.events->broken == NULL;
+    return tls_conn_port(c) == TLS_PORT_PEERS || wants_all_input ? &without_broken : &with_broken;
 }
 
 struct tls_conn *tls_conn_create(struct tls *t, struct tls_listener *listener, const char *address)

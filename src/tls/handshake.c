@@ -103,9 +103,7 @@ static void hand_over(struct tls_conn *c)
         c->outer.events->connected(&c->outer);
     } else {
         c->listener->owner->accepted(c->listener->owner, &c->outer, c->address);
-        bool has_broken = c->outer.events->broken != NULL;
-        ensure(c->state == TLS_STATE_CLOSING ||
-               has_broken == (c->listener->kind != TLS_PORT_PEERS));
+        c->inner->events = tls_conn_inner_events(c);
     }
     tls_conn_go_on(c);
 }

@@ -163,6 +163,7 @@ void zk_client_closed(struct zk_client *z)
     env_timer_stop(z->port->server->env, &z->search.timer);
     list_remove(&z->renewal_link);
     zk_port_detach(z->port, z);
+    zk_close_after_all(z);
     zk_move_replies(z);
     watcher_deinit(&z->watcher);
 }

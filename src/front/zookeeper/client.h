@@ -60,6 +60,14 @@ struct zk_logged_reads {
     bool must_repeat; /* The first request has failed, and the replies to all are void. */
 };
 
+/* This is the search for a close in the input that is discarded. */
+struct zk_close {
+    uint64_t skip_bytes;               /* So many more belong to the body of the current packet. */
+    uint8_t head[3 * sizeof(int32_t)]; /* of the next packet: its length, xid and opcode */
+    uint8_t head_bytes;
+    bool has_arrived;
+};
+
 struct zk_client {
     struct connection *connection;
     struct zk_port *port;
@@ -74,6 +82,7 @@ struct zk_client {
     struct buf auth_ids; /* see znode/acl.h */
     struct zk_login_search search;
     struct zk_sasl sasl;
+    struct zk_close close;
     struct watcher watcher;
     struct list requests; /* struct zk_request, in order of arrival */
     uint64_t zxid;        /* the newest that the client has been told */
@@ -123,6 +132,19 @@ void zk_client_end_turn(struct zk_client *z);
 void zk_client_drop(struct zk_client *z, enum failure_cause cause, const char *why);
 /* Drops the connection at the end of the turn, unless it is about to be told that anyway. */
 void zk_client_lose_session(struct zk_client *z);
+
+/* closing.c */
+/* Call this when the next packet is a close. Returns false if it has to wait. */
+bool zk_close_may_begin(struct zk_client *z);
+/* Empties the input, behind which `more` has come. No packet may be taken afterwards. */
+void zk_discard_input(struct zk_client *z, struct bytes more);
+/* Call this when the connection ends. It ends the session too, if a close is unanswered. */
+void zk_close_after_all(struct zk_client *z);
+
+/* reports.c */
+/* Fills in the session and its version. Does nothing without those, or without the level. */
+void zk_send_report(const struct zk_client *z, struct zk_order order);
+void zk_destroy_reports(struct zk_port *port);
 
 /* port.c */
 void zk_port_attach(struct zk_port *port, struct zk_client *z);

@@ -110,6 +110,7 @@ struct zk_port *zk_port_create(struct server *server, const struct zk_port_optio
         .owner = port,
     });
     omap_init(&port->attached);
+    list_init(&port->reports);
     zk_renewals_init(&port->renewals);
     buf_init(&port->scratch, BUF_UNBOUNDED);
     return port;
@@ -120,6 +121,7 @@ void zk_port_destroy(struct zk_port *port)
     if (port != NULL) {
         watches_destroy(port->watches);
         omap_deinit(&port->attached);
+        zk_destroy_reports(port);
         call_deinit(&port->renewals.call);
         buf_deinit(&port->scratch);
         mem_free(port);

@@ -67,6 +67,7 @@ struct zk_port {
     struct zk_timeouts timeouts;
     struct omap attached; /* struct zk_client, by the id of its session */
     struct zk_renewals renewals;
+    struct list reports; /* see reports.c */
     struct buf scratch;
     const char *const *listen;
     const char *const *listen_tls;
@@ -101,5 +102,15 @@ void zk_port_note_full(struct zk_port *port, const char *peer);
 /* Judges the settings, and logs the result if it has changed. */
 enum lockout zk_port_lockout(struct zk_port *port);
 void zk_log_lockout(struct env *env, enum lockout lockout, struct bytes user);
+
+/* These three accept NULL too. */
+static inline bool zk_port_has_clients(const struct zk_port *port)
+{
+    return port != NULL && port->connections > 0;
+}
+
+bool zk_port_has_reports(const struct zk_port *port);
+/* Sends no report any more. All connections must be closed. */
+void zk_port_stop(struct zk_port *port);
 
 #endif

@@ -162,7 +162,7 @@ static bool take_request(struct zk_client *z, struct bytes bytes)
         p.xid = ZK_XID_PING;
         return answer(z, &p, ZK_OK);
     case ZK_CLOSE:
-        return forward(z, &p, ZK_VERB_CLOSE);
+        return zk_close_may_begin(z) && forward(z, &p, ZK_VERB_CLOSE);
     case ZK_AUTH:
         return take_auth(z, &p);
     case ZK_SASL:

@@ -292,6 +292,9 @@ static bool close_session(struct run *r)
 {
     struct zk_lease session;
     r->answer.verdict = judge(r, &session);
+    if (r->answer.verdict == ZK_VERDICT_HOLE && r->order.number == ZK_ANY_NUMBER) {
+        r->answer.verdict = ZK_VERDICT_DONE;
+    }
     return r->answer.verdict != ZK_VERDICT_DONE || end_session(r, &session);
 }
 
