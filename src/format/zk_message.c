@@ -46,6 +46,9 @@ enum status zk_order_read(struct bytes bytes, struct zk_order *out)
         decoder_require(&d, out->timeout_ms > 0 && out->timeout_ms <= LIMIT_LEASE_MS);
         decoder_require(&d, out->body.size == ZK_SECRET_BYTES);
     }
+    if (out->verb == ZK_VERB_ADMIT) {
+        decoder_require(&d, zk_login_read(out->body, &(struct zk_login){0}));
+    }
     return d.has_failed || version == 0 || out->verb == 0 ? STATUS_MALFORMED : STATUS_OK;
 }
 
@@ -75,11 +78,28 @@ bool zk_answer_read(struct bytes reply, struct zk_answer *out)
     return !d.has_failed && out->verdict < ZK_VERDICT_END;
 }
 
+void zk_login_append(struct buf *out, struct zk_login login)
+{
+    if (login.users_version != 0) {
+        buf_append_u64(out, login.users_version);
+        buf_append_u32(out, login.user_mark);
+    }
+}
+
+bool zk_login_read(struct bytes bytes, struct zk_login *out)
+{
+    struct decoder d = decoder_of(bytes);
+    out->users_version = decode_u64(&d);
+    out->user_mark = decode_u32(&d);
+    return bytes.size == 0 || (decoder_is_done(&d) && out->users_version != 0);
+}
+
 void zk_grant_append(struct buf *out, const struct zk_grant *grant)
 {
     buf_append_u64(out, grant->session);
     buf_append_u64(out, grant->version);
     buf_append_u32(out, grant->timeout_ms);
+    zk_login_append(out, grant->login);
 }
 
 bool zk_grant_read(struct bytes body, struct zk_grant *out)
@@ -88,5 +108,5 @@ bool zk_grant_read(struct bytes body, struct zk_grant *out)
     out->session = decode_u64(&d);
     out->version = decode_u64(&d);
     out->timeout_ms = decode_u32(&d);
-    return decoder_is_done(&d);
+    return !d.has_failed && zk_login_read(d.rest, &out->login);
 }

@@ -27,22 +27,30 @@ enum zk_verb {
     ZK_VERB_SWEEP = 7,
     /* From LEVEL_PIPELINES, a read may be numbered and logged like the writes around it (ZK-20). */
     ZK_VERB_LOGGED_READ = 8,
+    /* From LEVEL_SESSION_USERS, these tell whether a connection may use the tree (ZK-28). */
+    ZK_VERB_ADMIT = 9,
+    ZK_VERB_LOCK_OUT = 10,
     ZK_VERB_END
 };
 
 /* All bytes are borrowed. */
 struct zk_order {
     enum zk_verb verb;
-    uint32_t timeout_ms; /* for OPEN and ATTACH */
+    /* OPEN and ATTACH have the TTL. LOCK_OUT has the patience that its connection has left over. */
+    uint32_t timeout_ms;
     uint64_t session;
     uint64_t version; /* of the session's lease, as OPEN or ATTACH has answered */
     /*
      * WRITE, CLOSE and LOGGED_READ count from 1 on each connection (ZK-6). OPEN and ATTACH have the
-     * last zxid that the client has seen, and EXPIRE has the leader's term.
+     * last zxid that the client has seen, and EXPIRE has the leader's term. LOCK_OUT has the
+     * cluster time at which its connection has got the session.
      */
     uint64_t number;
     struct bytes auth_ids; /* see znode/acl.h */
-    /* This is a request from its opcode on, or for OPEN and ATTACH a hash of the password. */
+    /*
+     * This is a request from its opcode on, for OPEN and ATTACH a hash of the password, and for
+     * ADMIT a login.
+     */
     struct bytes body;
 };
 
@@ -70,11 +78,22 @@ struct zk_answer {
     struct bytes body;
 };
 
+/* This names the user as whom a client has logged in. */
+struct zk_login {
+    uint64_t users_version; /* by which the login was judged; 0 if there was none */
+    uint32_t user_mark;
+};
+
+/* Without a login there are no bytes. */
+void zk_login_append(struct buf *out, struct zk_login login);
+MUST_CHECK bool zk_login_read(struct bytes bytes, struct zk_login *out);
+
 /* This is the body of the answer to OPEN and ATTACH. */
 struct zk_grant {
     uint64_t session;
     uint64_t version;
     uint32_t timeout_ms;
+    struct zk_login login; /* the last on an earlier connection */
 };
 
 /* Appends the answer as a bulk string. */

@@ -30,6 +30,7 @@ front_lib = static_library(
         'zookeeper/word_dump.c',
         'zookeeper/word_figures.c',
         'zookeeper/word_listings.c',
+        'zookeeper/standing.c',
         'zookeeper/words.c',
     ),
     include_directories: root_inc,

@@ -15,7 +15,8 @@ enum row_flags {
     ROW_HAS_DATA = 1u << 1,
     ROW_IS_ROOT = 1u << 2,
     ROW_IS_JOINED = 1u << 3,
-    ROW_FLAGS_ALL = (1u << 4) - 1,
+    ROW_IS_REVOKED = 1u << 4,
+    ROW_FLAGS_ALL = (1u << 5) - 1,
 };
 
 /* The row of a session has the same fields as that of a claim. Those that it lacks are zero. */
@@ -55,7 +56,13 @@ static struct lease_row row_of(const struct lease *l)
     if (l->kind == LEASE_ZOOKEEPER) {
         const struct zk_session *s = zk_session_of_lease(l);
         return (struct lease_row){
-            .claim = {.lease = *l, .token = s->writes},
+            .claim.lease = *l,
+            .claim.token = s->writes,
+            .claim.client.id = s->standing.admitted_version,
+            .claim.stamp = s->standing.users_version,
+            .claim.since_ms = s->standing.locked_out_ms,
+            .permits = s->standing.user_mark,
+            .flags = s->standing.is_revoked ? ROW_IS_REVOKED : 0,
             .data = bytes_of(s->secret, sizeof s->secret),
         };
     }
@@ -138,6 +145,13 @@ static bool load_zk_session(struct lock_table *t, const struct lease_row *r)
     struct zk_session *s = zk_session_create(t, r->claim.lease.number, r->data.data);
     s->lease = r->claim.lease;
     s->writes = r->claim.token;
+    s->standing = (struct zk_standing){
+        .admitted_version = r->claim.client.id,
+        .locked_out_ms = r->claim.since_ms,
+        .users_version = r->claim.stamp,
+        .user_mark = r->permits,
+        .is_revoked = (r->flags & ROW_IS_REVOKED) != 0,
+    };
     return true;
 }
 

@@ -64,6 +64,7 @@ struct lock_session {
 struct zk_session {
     struct lease lease;
     uint64_t writes;
+    struct zk_standing standing;
     uint8_t secret[ZK_LEASE_SECRET_BYTES];
 };
 

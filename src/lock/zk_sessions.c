@@ -20,6 +20,7 @@ bool zk_lease_find(const struct lock_table *t, uint64_t id, struct zk_lease *out
         .id = id,
         .version = s->lease.version,
         .writes = s->writes,
+        .standing = s->standing,
         .ttl_ms = s->lease.ttl_ms,
     };
     memcpy(out->secret, s->secret, sizeof s->secret);
@@ -80,6 +81,7 @@ void zk_lease_put(struct lock_table *t, const struct zk_lease *session, uint64_t
     s->lease.version = session->version;
     s->lease.ttl_ms = session->ttl_ms;
     s->writes = session->writes;
+    s->standing = session->standing;
     lease_store(t, &s->lease);
 }
 
@@ -96,7 +98,7 @@ void zk_lease_remove(struct lock_table *t, uint64_t id)
 static struct lock_stub renew(struct lock_table *t, const struct lock_stub *asked)
 {
     struct zk_session *s = find(t, asked->number);
-    if (s == NULL || s->lease.version == 0) {
+    if (s == NULL || s->lease.version == 0 || s->standing.is_revoked) {
         return (struct lock_stub){0};
     }
     struct lease *l = &s->lease;

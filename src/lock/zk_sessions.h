@@ -10,11 +10,21 @@
 
 #define ZK_LEASE_SECRET_BYTES 16u
 
+/* This says whether a session's client may still use the tree (ZK-28). */
+struct zk_standing {
+    uint64_t admitted_version; /* of the lease, for the last connection that could */
+    uint64_t locked_out_ms;    /* the cluster time since which none could, or 0 */
+    uint64_t users_version;    /* This and the mark are those of the last login. */
+    uint32_t user_mark;
+    bool is_revoked; /* It is neither renewed nor resumed any more. */
+};
+
 /* This is the replicated state of a session. */
 struct zk_lease {
     uint64_t id;
     uint64_t version; /* It rises with each connection, and is 0 once the session has ended. */
     uint64_t writes;  /* of that connection */
+    struct zk_standing standing;
     uint32_t ttl_ms;
     uint8_t secret[ZK_LEASE_SECRET_BYTES];
 };

@@ -33,6 +33,10 @@ static bool is_unknown(const struct zk_client *z)
 /* The second slack lets the leader end the session first, so that a reconnect cannot revive it. */
 static uint64_t deadline_us(const struct zk_client *z)
 {
+    uint64_t lockout_us = zk_lockout_deadline_us(z);
+    if (lockout_us != 0) {
+        return lockout_us;
+    }
     if (is_unknown(z)) {
         return z->connection->session.client.created_us +
                (uint64_t)LIMIT_ZOOKEEPER_LOGIN_MS * MS_US;
@@ -58,6 +62,8 @@ static void on_due(struct env_timer *timer)
                        z->id != 0 ? FAILURE_LOGIN : FAILURE_PROBE,
                        z->id != 0 ? "no login in time, and " ZK_LOGIN_NEEDED
                                   : "no handshake in time");
+    } else if (zk_lockout_deadline_us(z) != 0) {
+        zk_client_drop(z, FAILURE_RIGHTS, "its user may neither read nor write znodes");
     } else {
         /* The session may live on at another node. If not, the next handshake is counted. */
         zk_client_drop(z, FAILURE_ROUTINE, "its session was not renewed in time");
@@ -117,6 +123,9 @@ void zk_client_end_turn(struct zk_client *z)
     if (c->session.is_closing) {
         return;
     }
+    if (zk_standing_update(z)) {
+        set_timer(z);
+    }
     if (z->failure != NULL || z->watcher.is_lost) {
         zk_client_drop(z,
                        z->failure != NULL ? FAILURE_ROUTINE : FAILURE_UNAVAILABLE,
@@ -145,15 +154,20 @@ struct zk_client *zk_client_create(struct zk_port *port, struct connection *c)
     return z;
 }
 
-void zk_client_attach(struct zk_client *z, const struct zk_grant *grant)
+bool zk_client_attach(struct zk_client *z, const struct zk_grant *grant)
 {
-    z->phase = ZK_PHASE_ATTACHED;
     z->id = grant->session;
     z->version = grant->version;
+    if (!zk_standing_begin(z, grant)) {
+        z->id = 0;
+        return false;
+    }
+    z->phase = ZK_PHASE_ATTACHED;
     z->search.is_open = session_is_stranger(&z->connection->session);
     watcher_init(&z->watcher, z->port->watches, &watcher_events);
     zk_port_attach(z->port, z);
     set_timer(z);
+    return true;
 }
 
 void zk_client_closed(struct zk_client *z)
@@ -163,6 +177,7 @@ void zk_client_closed(struct zk_client *z)
     env_timer_stop(z->port->server->env, &z->search.timer);
     list_remove(&z->renewal_link);
     zk_port_detach(z->port, z);
+    zk_standing_end(z);
     zk_close_after_all(z);
     zk_move_replies(z);
     watcher_deinit(&z->watcher);

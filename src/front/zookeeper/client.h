@@ -68,6 +68,15 @@ struct zk_close {
     bool has_arrived;
 };
 
+/* This is the state of standing.c. */
+struct zk_access {
+    uint64_t resumed_us;     /* when the connection has got its session; 0 if that was new */
+    enum client_login login; /* the last that was judged */
+    bool is_admitted;        /* It could use the tree then. */
+    bool has_spoken;         /* A packet has followed the handshake. */
+    bool was_too_late;       /* The client had hung up before its handshake was answered. */
+};
+
 struct zk_client {
     struct connection *connection;
     struct zk_port *port;
@@ -83,6 +92,7 @@ struct zk_client {
     struct zk_login_search search;
     struct zk_sasl sasl;
     struct zk_close close;
+    struct zk_access access;
     struct watcher watcher;
     struct list requests; /* struct zk_request, in order of arrival */
     uint64_t zxid;        /* the newest that the client has been told */
@@ -121,7 +131,8 @@ struct zk_request {
 
 /* client.c */
 struct zk_client *zk_client_create(struct zk_port *port, struct connection *c);
-void zk_client_attach(struct zk_client *z, const struct zk_grant *grant);
+/* Returns false if the session has lost its user. */
+bool zk_client_attach(struct zk_client *z, const struct zk_grant *grant);
 void zk_client_closed(struct zk_client *z);
 /* Only frees memory. */
 void zk_client_destroy(struct zk_client *z);
@@ -140,6 +151,16 @@ bool zk_close_may_begin(struct zk_client *z);
 void zk_discard_input(struct zk_client *z, struct bytes more);
 /* Call this when the connection ends. It ends the session too, if a close is unanswered. */
 void zk_close_after_all(struct zk_client *z);
+
+/* standing.c */
+/* Revokes the session and returns false if it has lost its user. */
+bool zk_standing_begin(struct zk_client *z, const struct zk_grant *grant);
+/* Returns when a connection that is locked out has to end, and 0 for any other. */
+uint64_t zk_lockout_deadline_us(const struct zk_client *z);
+/* Call this in each turn. Returns true if that deadline may have changed. */
+bool zk_standing_update(struct zk_client *z);
+/* Call this when the connection ends, before its input is discarded. */
+void zk_standing_end(struct zk_client *z);
 
 /* reports.c */
 /* Fills in the session and its version. Does nothing without those, or without the level. */

@@ -93,17 +93,17 @@ bool zk_handshake_end(struct zk_client *z, const struct zk_answer *answer)
 {
     struct zk_grant grant;
     list_remove(&z->newcomer_link);
-    if (answer->verdict == ZK_VERDICT_EXPIRED) {
+    bool is_granted = answer->verdict == ZK_VERDICT_DONE && zk_grant_read(answer->body, &grant) &&
+                      grant.timeout_ms >= z->timeout_ms + ZK_LEASE_SLACK_MS;
+    if (!is_granted && answer->verdict != ZK_VERDICT_EXPIRED) {
+        return false;
+    }
+    if (!is_granted || !zk_client_attach(z, &grant)) {
         session_note_failure(&z->connection->session, FAILURE_EXPIRY, "its session has expired");
         z->phase = ZK_PHASE_DETACHED;
         z->timeout_ms = 0;
         memset(z->password, 0, sizeof z->password);
         z->connection->session.client.must_close = true;
-    } else if (answer->verdict == ZK_VERDICT_DONE && zk_grant_read(answer->body, &grant) &&
-               grant.timeout_ms >= z->timeout_ms + ZK_LEASE_SLACK_MS) {
-        zk_client_attach(z, &grant);
-    } else {
-        return false;
     }
     write_answer(z);
     return true;

@@ -215,6 +215,7 @@ bool zk_take_next(struct zk_client *z)
         return false;
     }
     zk_count_received(z, packet, is_handshake);
+    z->access.has_spoken = !is_handshake;
     z->heard_us = c->session.taken_us;
     input_take(&c->input, LENGTH_BYTES + size);
     return true;

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "command/admin/login.h"
 #include "command/rights.h"
+#include "gateway/session/foreign.h"
 #include "gateway/session/internal.h"
 #include "protocol/resp_writer.h"
 
@@ -103,10 +104,29 @@ bool session_may_exec(struct session *session, struct buf *reply)
     return is_allowed;
 }
 
+static uint32_t mark_of(struct bytes name)
+{
+    return crc32c(0, name.data, name.size);
+}
+
 uint32_t session_user_mark(const struct session *session)
 {
-    struct bytes name = client_user_name(&session->client);
-    return crc32c(0, name.data, name.size);
+    return mark_of(client_user_name(&session->client));
+}
+
+bool server_has_lost_user(const struct server *s, uint32_t mark, uint64_t users_version)
+{
+    if (users_version == 0 || (uint64_t)s->acl.version <= users_version) {
+        return false;
+    }
+    for (size_t i = 0; i < s->acl.users.count; i++) {
+        const struct user *user = s->acl.users.all[i];
+        if ((user->flags & USER_ON) != 0 && user->born <= users_version &&
+            mark_of(buf_bytes(&user->name)) == mark) {
+            return false;
+        }
+    }
+    return true;
 }
 
 /* Whoever may read a lock sees its owner, so the id of a session cannot serve as its password. */
@@ -269,6 +289,12 @@ static void follow_change(struct session *session)
                               (c->login >= CLIENT_LOGIN_IMPLIED || c->is_monitor);
     /* A restore may replace the default user, which also stands for those who are not logged in. */
     bool is_gone = user == NULL || (user->born != old->born && c->login >= CLIENT_LOGIN_IMPLIED);
+    if (session->is_foreign && !session_is_stranger(session)) {
+        is_gone = is_gone || (user->flags & USER_ON) == 0;
+        /* A client that has needed no login so far may have one for its next connection. */
+        session->is_dismissed =
+            is_gone && (c->login == CLIENT_LOGIN_PROVED || user != users_default(&acl->users));
+    }
     if (is_gone || was_let_in_wrongly) {
         dismiss(session);
         return;

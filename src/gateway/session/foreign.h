@@ -31,6 +31,11 @@ bool session_has_right(const struct session *session, enum tree_right right);
 /* Does the same for a request, which CLIENT LIST and ACL LOG then show. */
 bool session_use_right(struct session *session, enum tree_right right);
 
+/* Returns a hash of the user's name, which ZooKeeper's sessions and those of locks keep. */
+uint32_t session_user_mark(const struct session *session);
+/* Returns true if a user of that version is known to be off by now, or to have been deleted. */
+bool server_has_lost_user(const struct server *s, uint32_t mark, uint64_t users_version);
+
 /* These count a request of the front as begun, and as answered. */
 void session_hold(struct session *session);
 void session_let_go(struct session *session);

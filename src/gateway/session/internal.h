@@ -74,8 +74,6 @@ MUST_CHECK bool session_may_exec(struct session *session, struct buf *reply);
 MUST_CHECK bool session_may_use_owner(const struct session *session,
                                       struct bytes owner,
                                       struct buf *reply);
-/* Returns what stands for the connection's user in the ids of its sessions of locks. */
-uint32_t session_user_mark(const struct session *session);
 void session_log_denial(struct session *session, const struct verdict *v, const char *context);
 /* Returns true if the command has to wait for scrypt, and must be run again. */
 bool session_awaits_password(struct session *session, const struct txn_command *c);

@@ -1,5 +1,23 @@
 /* This file hands a connection's commands about named locks to the locker, and pushes notices. */
+#include "gateway/session/foreign.h"
 #include "gateway/session/internal.h"
+#include "protocol/resp_writer.h"
+
+/* The connections of a user who is off stay, as in Redis, but its sessions run out. */
+static bool may_keep_session(struct session_request *r, const struct lock_request *request)
+{
+    if ((r->session->client.user->flags & USER_ON) != 0) {
+        return true;
+    }
+    enum lock_verb verb = request->verb;
+    bool keeps =
+        verb == LOCK_OPEN || verb == LOCK_KEEPALIVE ||
+        ((verb == LOCK_ACQUIRE || verb == LOCK_EXTEND) && lock_session_ttl(request->owner) > 0);
+    if (keeps) {
+        resp_write_error(&r->reply, "NOPERM this user is turned off, and may keep no session");
+    }
+    return !keeps;
+}
 
 bool session_lock_read(struct session_request *r,
                        const struct txn_command *c,
@@ -12,7 +30,7 @@ bool session_lock_read(struct session_request *r,
         .reply = &r->reply,
         .order = out_order,
     };
-    return r->command->handler(&call) == COMMAND_DONE &&
+    return r->command->handler(&call) == COMMAND_DONE && may_keep_session(r, &out_order->request) &&
            session_may_use_owner(r->session, out_order->request.owner, &r->reply);
 }
 

@@ -125,9 +125,12 @@ static void store_session(struct run *r, const struct zk_lease *session)
     zk_lease_put(r->lane.locks, session, shard_lease_clock_us(r->shard));
 }
 
+/* A revoked session can only be closed. */
 static bool find_live(const struct run *r, struct zk_lease *out_session)
 {
-    return zk_lease_find(r->lane.locks, r->order.session, out_session) && out_session->version != 0;
+    return zk_lease_find(r->lane.locks, r->order.session, out_session) &&
+           out_session->version != 0 &&
+           (!out_session->standing.is_revoked || r->order.verb == ZK_VERB_CLOSE);
 }
 
 /* The next zxid is above both of these, so a client from before a restore may come (ZK-5). */
@@ -146,7 +149,9 @@ static void grant(struct run *r, struct zk_lease *session)
     /* This may be a late handshake, while the client trusts in the timeout of another. */
     session->ttl_ms = MAX(session->ttl_ms, r->order.timeout_ms);
     store_session(r, session);
-    zk_grant_append(&r->body, &(struct zk_grant){session->id, session->version, session->ttl_ms});
+    struct zk_login login = {session->standing.users_version, session->standing.user_mark};
+    zk_grant_append(&r->body,
+                    &(struct zk_grant){session->id, session->version, session->ttl_ms, login});
     r->answer.body = buf_bytes(&r->body);
 }
 
@@ -258,6 +263,53 @@ static bool read_in_order(struct run *r)
     return true;
 }
 
+/* ---- the standing of a session ----------------------------------------------------------------
+ */
+
+/* These orders may come late. They count unless a later connection has been admitted. */
+static bool find_for_report(struct run *r, struct zk_lease *out_session)
+{
+    if (!find_live(r, out_session)) {
+        r->answer.verdict = ZK_VERDICT_EXPIRED;
+    } else if (r->order.version < out_session->standing.admitted_version) {
+        r->answer.verdict = ZK_VERDICT_MOVED;
+    }
+    return r->answer.verdict == ZK_VERDICT_DONE;
+}
+
+static bool admit(struct run *r)
+{
+    struct zk_lease session;
+    struct zk_login login;
+    if (!find_for_report(r, &session)) {
+        return true;
+    }
+    session.standing.admitted_version = r->order.version;
+    session.standing.locked_out_ms = 0;
+    if (zk_login_read(r->order.body, &login) && login.users_version != 0) {
+        session.standing.users_version = login.users_version;
+        session.standing.user_mark = login.user_mark;
+    }
+    store_session(r, &session);
+    return true;
+}
+
+/* The lease of a revoked session runs out as usual, because its client may count on it (ZK-9). */
+static bool lock_out(struct run *r)
+{
+    struct zk_lease session;
+    struct zk_standing *standing = &session.standing;
+    if (!find_for_report(r, &session)) {
+        return true;
+    }
+    if (standing->locked_out_ms == 0 || r->order.number < standing->locked_out_ms) {
+        standing->locked_out_ms = r->order.number;
+    }
+    standing->is_revoked = r->order.number - standing->locked_out_ms >= r->order.timeout_ms;
+    store_session(r, &session);
+    return true;
+}
+
 /* ---- ending a session ------------------------------------------------------------------------ */
 
 static bool remove_ephemerals(struct run *r, uint64_t id)
@@ -349,6 +401,8 @@ static const struct verb {
     [ZK_VERB_EXPIRE] = {expire, false},
     [ZK_VERB_SWEEP] = {sweep, false},
     [ZK_VERB_LOGGED_READ] = {read_in_order, true},
+    [ZK_VERB_ADMIT] = {admit, false},
+    [ZK_VERB_LOCK_OUT] = {lock_out, false},
 };
 
 enum status shard_znodes_validate(const struct shard *s,
