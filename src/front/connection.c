@@ -405,12 +405,12 @@ static void on_ended(struct env_conn *conn)
     session_end_input(&c->session);
 }
 
-/* No reply can be delivered any more, so the connection is closed as by CLIENT KILL. */
+/* No reply can be delivered any more, so the connection is closed. */
 static void on_broken(struct env_conn *conn)
 {
     struct connection *c = conn->owner;
     reached("server: connection broken");
-    session_close(&c->session);
+    session_break(&c->session);
 }
 
 static void on_drained(struct env_conn *conn)

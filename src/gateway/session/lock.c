@@ -44,6 +44,12 @@ static void on_done(struct locker_request *request)
     if (session->wait.request == r) {
         session_wait_end(session, session->wait.cause);
     }
+    if (session->release == r) {
+        session->release = NULL;
+        if (session->is_closing && !session->pipeline.is_dropped) {
+            router_pipeline_drop(session->server->router, &session->pipeline); /* SERVER-16 */
+        }
+    }
     if (r->reply.size == 0) {
         session_forget(r);
         return;
@@ -70,7 +76,12 @@ void session_lock(struct session_request *r,
         .reply = &r->reply,
         .done = on_done,
     };
-    switch (locker_submit(s->options.locker, &r->lock, order)) {
+    enum locker_start start = locker_submit(s->options.locker, &r->lock, order);
+    bool releases = order->request.verb == LOCK_RELEASE || order->request.verb == LOCK_CLOSE;
+    if (releases && start != LOCKER_REFUSED) {
+        session->release = r;
+    }
+    switch (start) {
     case LOCKER_REFUSED:
         session_finish(r, session->taken_us);
         break;

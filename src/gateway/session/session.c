@@ -103,21 +103,36 @@ void session_evict(struct session *session)
     router_pipeline_drop(s->router, &session->pipeline);
 }
 
+static void close_connection(struct session *session)
+{
+    session->is_closing = session->is_gone = true;
+    pubsub_leave(session->server->facts.pubsub, &session->client.subscriber);
+    session_end_redirects(session);
+    tracker_destroy(session->client.tracker);
+    session->client.tracker = NULL;
+    session_forget_password(session);
+    drop_work(session);
+    if (session->pipeline.staleness.bound_ms != 0) {
+        router_pipeline_bound(session->server->router, &session->pipeline, 0);
+    }
+    session->front->close(session);
+}
+
 void session_close(struct session *session)
 {
     if (!session->is_closing) {
-        session->is_closing = session->is_gone = true;
-        pubsub_leave(session->server->facts.pubsub, &session->client.subscriber);
-        session_end_redirects(session);
-        tracker_destroy(session->client.tracker);
-        session->client.tracker = NULL;
-        session_forget_password(session);
-        drop_work(session);
-        if (session->pipeline.staleness.bound_ms != 0) {
-            router_pipeline_bound(session->server->router, &session->pipeline, 0);
-        }
-        session->front->close(session);
+        close_connection(session);
         router_pipeline_drop(session->server->router, &session->pipeline);
+    }
+}
+
+/* A pop behind the release could run together with it, and its element would be lost (WAIT-6). */
+void session_break(struct session *session)
+{
+    if (session->release != NULL && !session->is_gone && session->block == NULL) {
+        close_connection(session);
+    } else {
+        session_close(session);
     }
 }
 

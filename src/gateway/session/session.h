@@ -107,6 +107,7 @@ struct session {
     struct session_block *block;     /* not NULL exactly during AWAIT_READ and AWAIT_KEY */
     struct password_check *password_check; /* NULL unless the next command needs scrypt */
     struct provisional_login *provisional; /* not NULL with CLIENT_LOGIN_PROVISIONAL */
+    struct session_request *release;       /* the last unfinished one that frees named locks */
     /* Invariant: the first is not done, and the next four fields are sums over all of them. */
     struct list requests; /* struct session_request, in order of arrival */
     uint64_t request_count;
@@ -255,6 +256,8 @@ void session_cut(struct session *session);
 void session_evict(struct session *session);
 /* Drops those commands and all replies, and has the front close the connection. */
 void session_close(struct session *session);
+/* Does the same for a client that has left, whose pipeline runs up to its last release of locks. */
+void session_break(struct session *session);
 /* The front has no more use for the session, which is destroyed after its last request. */
 void session_release(struct session *session);
 
