@@ -59,6 +59,7 @@ struct sim_end {
     struct sim_socket *socket; /* exists from connect or accept to closed() */
     struct sim_io_socket *io;  /* NULL unless an I/O thread may serve it */
     struct buf received;       /* arrived but not yet read */
+    uint64_t read_bytes;       /* all that the loop has read */
     uint64_t over_us;          /* see sim_conn_over_us; 0 until then */
     uint64_t written_us;
     uint64_t drained_us;

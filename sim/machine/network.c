@@ -287,6 +287,11 @@ size_t sim_conn_unread(const struct sim_conn *conn)
     return conn->end[0].out.bytes;
 }
 
+uint64_t sim_conn_read_bytes(const struct sim_conn *conn)
+{
+    return conn->end[1].read_bytes;
+}
+
 uint64_t sim_conn_id(const struct sim_conn *conn)
 {
     return conn->id;

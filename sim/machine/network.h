@@ -152,6 +152,8 @@ void sim_conn_pause(struct sim_conn *conn);
 void sim_conn_resume(struct sim_conn *conn);
 /* Returns how many bytes the client has sent that the node has not read. */
 size_t sim_conn_unread(const struct sim_conn *conn);
+/* Returns how many the node has been given, leaving out those of simulated I/O threads. */
+uint64_t sim_conn_read_bytes(const struct sim_conn *conn);
 /* Returns the connection's number in the trace. */
 uint64_t sim_conn_id(const struct sim_conn *conn);
 /* Closes the client's end without a callback. Sent data still arrives; a reply causes a reset. */

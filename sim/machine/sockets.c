@@ -196,6 +196,7 @@ static void give_bytes(struct sim_end *end)
     uint8_t *data = mem_alloc(size);
     memcpy(data, end->received.data, size);
     buf_drop_front(&end->received, size);
+    end->read_bytes += size;
     sim_pipe_consumed(sim_end_other(end), size);
     world_trace(e->world,
                 "%s c%" PRIu64 " read %zu crc %08" PRIx32,

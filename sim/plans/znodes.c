@@ -113,4 +113,8 @@ void plan_pick_znodes(struct plan *plan, struct prng *p)
     plan->network.tiny_chunk_per_mille /= 8;
     plan->network.slow_write_per_mille /= prng_chance(p, 100) ? 1 : 50;
     plan->znodes.has_imports = prng_chance(p, 300);
+    /* Only runs with flushes have no other clients, who would mind a node that awaits the users. */
+    plan->znodes.has_users =
+        plan->znodes.has_flushes && !plan->znodes.is_spared && prng_chance(p, 700);
+    plan->znodes.loses_users = plan->znodes.has_users && prng_chance(p, 750);
 }

@@ -48,6 +48,7 @@ struct zk_talk *zk_talk_begin(struct zk_history *h, uint32_t timeout_s, bool has
 {
     struct zk_talk *t = mem_alloc_zero(sizeof *t);
     t->history = h;
+    t->begun_us = h->world->now_us;
     t->timeout_ms = timeout_s * TALK_TAGS + h->talk_count++ % TALK_TAGS;
     model_watches_init(&t->watches, &h->tree, has_login);
     buf_init(&t->early_events, SIZE_MAX / 2);
@@ -198,12 +199,42 @@ static struct zk_past_request *find_write(const struct zk_talk *t, const struct 
     return NULL;
 }
 
+/* The node has given the connection up, so any writes before the close may be missing. */
+static const char *replay_late_close(struct replay *p)
+{
+    const struct zk_past_request *r = p->session->talk->first;
+    while (r != NULL && r->opcode != ZK_CLOSE) {
+        r = r->next;
+    }
+    (void)end_session(p);
+    return r != NULL ? NULL : "its connection has sent no close";
+}
+
+/* The default user is open, so only the loss of a user locks a client out. */
+static const char *replay_standing(struct replay *p)
+{
+    struct zk_past_session *s = p->session;
+    if (p->order->verb == ZK_VERB_LOCK_OUT) {
+        s->is_revoked = p->order->timeout_ms == 0;
+        bool has_reason = p->history->may_lose_users && s->talk->watches.has_login;
+        return has_reason || !s->is_revoked ? NULL : "it revokes a session that has its user";
+    }
+    if (p->order->body.size > 0) {
+        s->login_us = p->history->world->now_us;
+        s->orphaned_us = 0;
+    }
+    return NULL;
+}
+
 static const char *replay_write(struct replay *p)
 {
     struct zk_talk *t = p->session->talk;
     struct zk_past_request *r = find_write(t, p->order);
     if (p->order->version != t->version) {
         return "its session has moved to another connection";
+    }
+    if (p->order->verb == ZK_VERB_CLOSE && p->order->number == ZK_ANY_NUMBER) {
+        return replay_late_close(p);
     }
     if (r == NULL || p->order->number != ++t->applied_count) {
         return "it is not the next write of its connection";
@@ -227,7 +258,7 @@ static const char *replay(struct replay *p)
     struct zk_history *h = p->history;
     enum zk_verb verb = p->order->verb;
     bool is_alive = p->session != NULL && p->session->ended_us == 0;
-    if (p->answer->verdict == ZK_VERDICT_EXPIRED && is_alive) {
+    if (p->answer->verdict == ZK_VERDICT_EXPIRED && is_alive && !p->session->is_revoked) {
         return "its session is gone without an end";
     }
     if (p->answer->verdict != ZK_VERDICT_DONE) {
@@ -254,6 +285,12 @@ static const char *replay(struct replay *p)
     if (verb == ZK_VERB_EXPIRE) {
         h->expired += end_session(p);
         return NULL;
+    }
+    if (p->session->is_revoked && verb != ZK_VERB_CLOSE) {
+        return "its session is revoked";
+    }
+    if (verb == ZK_VERB_ADMIT || verb == ZK_VERB_LOCK_OUT) {
+        return replay_standing(p);
     }
     if (verb == ZK_VERB_LOGGED_READ) { /* Its reply is judged at the client, like any read's. */
         bool is_next = p->order->number == ++p->session->talk->applied_count;

@@ -19,7 +19,10 @@ struct zk_past_session {
     uint64_t touched_us;  /* when its client last sent something, or it moved */
     uint64_t believed_us; /* Its client may count on it until then. */
     uint64_t ended_us;    /* 0 while it lives */
-    bool is_closed;       /* It has ended at the wish of its client. */
+    uint64_t login_us;    /* when a login was last stored, or 0 */
+    uint64_t orphaned_us; /* when the deletion of that user was acknowledged, or 0 */
+    bool is_revoked;
+    bool is_closed; /* It has ended at the wish of its client. */
 };
 
 struct zk_past_request {
@@ -47,6 +50,7 @@ struct zk_talk {
     uint32_t timeout_ms;
     struct zk_past_session *session; /* NULL until a new one is opened */
     uint64_t version;                /* 0 until it has got the session */
+    uint64_t begun_us;
     bool is_greeted;
     int64_t zxid; /* of the last reply */
     int64_t event_zxid;
@@ -64,6 +68,7 @@ struct zk_history {
     struct model_tree tree;
     struct model_imports imports;
     bool may_lack_space;
+    bool may_lose_users;
     int64_t zxid;
     struct list sessions;
     struct tally writes;

@@ -3,6 +3,8 @@
 
 #include "sim/checkers/znodes/history.h"
 
+/* A change of the users holds everywhere after this time (ACL-2). */
+#define USERS_LAG_US (2500 * MS_US)
 #define STATE_CONNECTED 3
 
 struct reply {
@@ -28,6 +30,9 @@ static const char *hear_greeting(struct zk_talk *t, struct decoder *d, bool *out
     }
     if (t->version == 0 || id != t->session->id || timeout_ms != t->timeout_ms) {
         return "it gets a session that was not granted to it";
+    }
+    if (t->session->orphaned_us != 0 && t->begun_us > t->session->orphaned_us + USERS_LAG_US) {
+        return "it resumes the session of a deleted user";
     }
     bytes_copy(t->session->password, password);
     t->is_greeted = true;
@@ -182,6 +187,12 @@ static const char *hear_packet(struct zk_talk *t, struct decoder *d, bool *out_i
     return got.error != ZK_OK || is_ahead ? "a ping or a login has a wrong reply" : NULL;
 }
 
+/* A node that finds the user gone answers before it has revoked the session. */
+static bool may_be_over(const struct zk_history *h, const struct zk_past_session *s)
+{
+    return s->ended_us != 0 || s->is_revoked || (h->may_lose_users && s->login_us != 0);
+}
+
 bool zk_talk_hear(struct zk_talk *t, struct bytes packet, uint64_t sent_us)
 {
     struct zk_past_session *s = t->session;
@@ -191,7 +202,7 @@ bool zk_talk_hear(struct zk_talk *t, struct bytes packet, uint64_t sent_us)
         t->is_greeted ? hear_packet(t, &d, &is_over) : hear_greeting(t, &d, &is_over);
     if (wrong != NULL) {
         zk_talk_fail(t, wrong);
-    } else if (s == NULL || (is_over && s->ended_us == 0)) {
+    } else if (s == NULL || (is_over && !may_be_over(t->history, s))) {
         zk_talk_fail(t, "it is wrongly told that its session has ended");
     } else if (!is_over && sent_us + zk_talk_patience_us(t) > s->believed_us) {
         s->believed_us = sent_us + zk_talk_patience_us(t);

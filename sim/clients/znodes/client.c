@@ -5,6 +5,7 @@
 
 #define PIPELINE_MAX 6u
 #define RUSH_READS_MAX 3u
+#define UNKNOWN_OPCODE 77
 #define UNANSWERED_MAX 16
 #define CONNECT_PATIENCE_US SECOND_US
 #define RETRY_US_MAX (400 * MS_US)
@@ -104,6 +105,7 @@ static void flush(struct znodes_conn *k)
     if (k->talk->session != NULL) {
         k->talk->session->touched_us = k->sent_us;
     }
+    k->sent_bytes += k->output.size;
     sim_conn_send(k->conn, buf_bytes(&k->output));
     buf_clear(&k->output, SIZE_MAX);
 }
@@ -251,6 +253,7 @@ static void dial(struct znodes_client *c)
     k->boot = k->machine->boot;
     k->heard_us = now_us(c);
     k->is_excused = false;
+    k->sent_bytes = 0;
     const char *address = k->machine->addresses[SIM_PORT_ZOOKEEPER];
     k->conn = sim_connect(n, sim_host_of_client(number_of(c)), address, &events, k);
     c->node = (unsigned)prng_below(&c->author.prng, n->machine_count);
@@ -298,9 +301,57 @@ static void hang(struct znodes_client *c, uint64_t us)
         add_bare(k, ZK_PING);
         sim_conn_send(k->conn, bytes_of(k->output.data, 1));
         buf_drop_front(&k->output, 1);
+        k->sent_bytes++;
     }
     c->silent_until_us = now_us(c) + us;
     k->is_excused = true;
+}
+
+/* This is what the C library does. Some then resume the session, which the close must not hit. */
+static void close_and_hang_up(struct znodes_client *c)
+{
+    struct znodes_conn *k = c->current;
+    if (prng_chance(&c->author.prng, 500)) {
+        size_t at = jute_begin_packet(&k->output); /* The node takes nothing behind this. */
+        jute_put_i32(&k->output, 1);
+        jute_put_i32(&k->output, UNKNOWN_OPCODE);
+        jute_end_packet(&k->output, at);
+    }
+    add_bare(k, ZK_CLOSE);
+    flush(k);
+    c->close =
+        (struct znodes_close){k->talk, k->conn, k->machine, k->boot, k->sent_bytes, now_us(c)};
+    if (prng_chance(&c->author.prng, 600)) {
+        die(c);
+    } else {
+        hang_up(k);
+        dial(c);
+    }
+}
+
+void znodes_client_check_close(struct znodes_client *c)
+{
+    struct znodes_close *close = &c->close;
+    const struct zk_talk *t = close->talk;
+    if (t == NULL || t->session->ended_us != 0 || t->session->talk != t ||
+        close->machine->boot != close->boot || !sim_env_is_running(close->machine) ||
+        sim_env_is_away(close->machine) || close->machine->options.older_build_per_mille > 0) {
+        close->talk = NULL;
+    } else if (sim_conn_read_bytes(close->conn) < close->sent_bytes) {
+        close->unread_us = now_us(c);
+    } else if (znodes_is_overdue(c->all, close->unread_us)) {
+        zk_talk_fail(t, "its close has arrived, but its session stays");
+    }
+}
+
+void znodes_client_go_away(struct znodes_client *c)
+{
+    if (c->known == NULL) {
+        return;
+    }
+    hang_up(c->current);
+    hang_up(former_of(c));
+    c->silent_until_us = now_us(c) + c->all->options.timeout_s * SECOND_US * 3 / 4;
 }
 
 /* Whatever a client does to its session, it does with requests under way. */
@@ -314,6 +365,9 @@ static void work(struct znodes_client *c)
     add_pipeline(k);
     if (whim < 4) {
         add_bare(k, ZK_CLOSE);
+    } else if (whim < 16) {
+        close_and_hang_up(c);
+        return;
     }
     flush(k);
     if (whim >= 995) {

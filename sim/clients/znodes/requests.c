@@ -2,7 +2,7 @@
 
 #include "base/limits.h"
 
-#define LOGIN "sim:secret"
+#define LOGIN ZK_AUTHOR_USER ":" ZK_AUTHOR_PASSWORD
 #define LOGIN_DIGEST "sim:7eYT+x/I/V8E09zCvGJNUFskjtw="
 #define QUEUE "/a" /* It gets most sequential nodes, like the parent of a lock. */
 #define LONG_NAME_BYTES 400

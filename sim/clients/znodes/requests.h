@@ -5,6 +5,9 @@
 #include "base/prng.h"
 #include "sim/checkers/znodes/tree.h"
 
+#define ZK_AUTHOR_USER "sim"
+#define ZK_AUTHOR_PASSWORD "secret"
+
 struct zk_author {
     struct prng prng;
     const struct model_tree *tree;

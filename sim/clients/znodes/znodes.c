@@ -7,6 +7,7 @@
 #define PURPOSE_ZNODES 0x7a6e6f646500u
 #define TICK_US (100 * MS_US)
 #define FLUSHES_PER_MILLE 200 /* of the ticks */
+#define USER_CHANGES_PER_MILLE 80
 #define FLUSH_PATIENCE_US (3 * SECOND_US)
 #define ELECTION_GAP_US SECOND_US
 
@@ -53,6 +54,38 @@ static void on_flushed(void *owner, enum fate fate, struct bytes replies)
     asker_hang_up(&z->flusher);
 }
 
+/* The default user stays open, so a client without a user could go on if its session stayed. */
+static void change_user(struct znodes *z)
+{
+    uint64_t whim = prng_below(&z->prng, z->options.loses_users ? 6 : 3);
+    z->is_deleting = whim > 3;
+    if (z->is_deleting) {
+        znodes_client_go_away(&z->clients[2]);
+        asker_add(&z->admin, "ACL DELUSER " ZK_AUTHOR_USER);
+    } else {
+        static const char *const rules[] = {"+get", "-get", ">another", "off"};
+        asker_add(&z->admin,
+                  "ACL SETUSER " ZK_AUTHOR_USER " on >" ZK_AUTHOR_PASSWORD
+                  " ~/ +zk|read +zk|write %s",
+                  rules[whim]);
+    }
+    asker_send(&z->admin, FLUSH_PATIENCE_US);
+}
+
+static void on_user_changed(void *owner, enum fate fate, struct bytes replies)
+{
+    struct znodes *z = owner;
+    if (z->is_deleting && fate == FATE_TOLD && asker_take(&replies).type != RESP_TYPE_ERROR) {
+        list_each(link, &z->history.sessions) {
+            struct zk_past_session *s = container_of(link, struct zk_past_session, link);
+            if (s->login_us != 0 && s->login_us < z->admin.sent_us && s->orphaned_us == 0) {
+                s->orphaned_us = z->workload->world->now_us;
+            }
+        }
+    }
+    asker_hang_up(&z->admin);
+}
+
 static void kill_leader(struct znodes *z)
 {
     struct world *world = z->workload->world;
@@ -79,6 +112,13 @@ static void fire_tick(void *owner, void *item, uint64_t tag)
     if (z->options.has_imports && !z->is_draining && !z->importer.is_busy) {
         znodes_import(z);
     }
+    if (z->options.has_users && !z->is_draining && !z->admin.is_busy &&
+        prng_chance(&z->prng, USER_CHANGES_PER_MILLE)) {
+        change_user(z);
+    }
+    for (unsigned i = 0; i < z->options.clients; i++) {
+        znodes_client_check_close(&z->clients[i]);
+    }
     if (z->options.has_elections) {
         kill_leader(z);
     }
@@ -97,6 +137,7 @@ void znodes_init(struct znodes *z,
     z->prng = world_prng(workload->world, purpose++);
     zk_history_init(&z->history, workload->world);
     z->history.may_lack_space = workload->options.has_full_disks;
+    z->history.may_lose_users = options->loses_users;
     z->faults = faults;
     fault_free_init(&z->fault_free, faults->watch);
     asker_init(&z->flusher, workload, purpose++, on_flushed, z);
@@ -113,7 +154,8 @@ void znodes_init(struct znodes *z,
             buf_init(&c->conns[i].output, SIZE_MAX / 2);
         }
     }
-    asker_init(&z->importer, workload, purpose, znodes_on_imported, z);
+    asker_init(&z->importer, workload, purpose++, znodes_on_imported, z);
+    asker_init(&z->admin, workload, purpose, on_user_changed, z);
 }
 
 void znodes_deinit(struct znodes *z)
@@ -126,6 +168,7 @@ void znodes_deinit(struct znodes *z)
     }
     asker_deinit(&z->flusher);
     asker_deinit(&z->importer);
+    asker_deinit(&z->admin);
     fault_free_deinit(&z->fault_free);
     zk_history_deinit(&z->history);
 }
@@ -145,7 +188,7 @@ void znodes_start(struct znodes *z)
 
 void znodes_drain(struct znodes *z)
 {
-    z->is_draining = z->flusher.is_patient = z->importer.is_patient = true;
+    z->is_draining = z->flusher.is_patient = z->importer.is_patient = z->admin.is_patient = true;
 }
 
 bool znodes_are_idle(const struct znodes *z)
@@ -155,7 +198,7 @@ bool znodes_are_idle(const struct znodes *z)
             return false;
         }
     }
-    return !z->flusher.is_busy && !z->importer.is_busy;
+    return !z->flusher.is_busy && !z->importer.is_busy && !z->admin.is_busy;
 }
 
 bool znodes_are_at_rest(const struct znodes *z)

@@ -21,6 +21,8 @@ struct znodes_options {
     bool has_pages;
     bool has_imports;
     bool has_flushes;   /* A client of Redis flushes, swaps and evicts all that it can. */
+    bool has_users;     /* The user of the clients that log in keeps changing. */
+    bool loses_users;   /* It is also deleted and turned off. */
     bool is_spared;     /* Only the death of its node may end a connection. */
     bool has_elections; /* The tree's leader is killed whenever all is well again. */
 };
@@ -32,10 +34,21 @@ struct znodes_conn {
     const struct sim_env *machine;
     uint64_t boot;
     uint64_t sent_us;
+    uint64_t sent_bytes;
     uint64_t heard_us;
     bool is_excused; /* The client has given the node a reason to close it. */
     struct buf input;
     struct buf output;
+};
+
+/* This is a close whose sender has hung up without waiting for the reply. */
+struct znodes_close {
+    const struct zk_talk *talk; /* NULL if there is none */
+    const struct sim_conn *conn;
+    const struct sim_env *machine;
+    uint64_t boot;
+    uint64_t sent_bytes;
+    uint64_t unread_us; /* when the node was last seen not to have read it */
 };
 
 struct znodes_client {
@@ -45,6 +58,7 @@ struct znodes_client {
     /* The other one is a former connection, on which a client that has moved goes on writing. */
     struct znodes_conn conns[2];
     struct znodes_conn *current;
+    struct znodes_close close;
     /* This has its session, zxid and watches. It is NULL before the client has a session. */
     const struct zk_talk *known;
     uint64_t idle_until_us;   /* It only pings. */
@@ -68,6 +82,8 @@ struct znodes {
     struct asker flusher;
     struct asker importer;
     uint64_t import_steps;
+    struct asker admin;
+    bool is_deleting; /* That is what the admin has last asked for. */
     uint64_t killed_us;
     bool is_at_rest;
 };
@@ -93,6 +109,10 @@ bool znodes_is_overdue(const struct znodes *z, uint64_t due_us);
 void znodes_client_start(struct znodes_client *c);
 /* Makes the client send a request or a few now, if it is at work. */
 void znodes_client_rush(struct znodes_client *c);
+/* Fails the run if the client's last close has been read, and has not ended its session. */
+void znodes_client_check_close(struct znodes_client *c);
+/* Makes a client that has a session hang up, and stay away for most of its timeout. */
+void znodes_client_go_away(struct znodes_client *c);
 /* Schedules the next rush, and so on until the clients are drained. */
 void znodes_plan_rush(struct znodes *z);
 /* Sends one step of an import. */
