@@ -116,6 +116,10 @@ static void use_multi(zhandle_t *zk)
     assert(zoo_multi(zk, 3, parts, results) == ZOK && stat.version == PIPELINED + 1);
 }
 
+static void ignore_stat(int error, const struct Stat *stat, const void *context)
+{
+}
+
 int main(int argc, char **argv)
 {
     assert(argc == 3);
@@ -147,8 +151,14 @@ int main(int argc, char **argv)
     assert(stat.ephemeralOwner == zoo_client_id(owner)->client_id);
     assert(sem_trywait(&called) != 0);
     assert(create(owner, created.path, ZOO_PERSISTENT) == ZOK);
+    /* The library sends its close behind these, and hangs up at the first reply. */
+    for (int i = 0; i < PIPELINED; i++) {
+        assert(zoo_aexists(owner, "/c", 0, ignore_stat, NULL) == ZOK);
+        assert(zoo_aset(owner, "/c", "z", 1, -1, ignore_stat, NULL) == ZOK);
+    }
     zookeeper_close(owner);
     await_calls(3);
+    assert(zoo_exists(observer, "/c", 0, &stat) == ZOK && stat.version == 2 * PIPELINED + 1);
     zookeeper_close(observer);
     puts("done");
     return 0;

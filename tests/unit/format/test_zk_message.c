@@ -61,3 +61,22 @@ TEST(an_answer)
     CHECK(!zk_answer_read(bytes_of_text("$-1\r\n"), &a));
     buf_deinit(&out);
 }
+
+TEST(a_grant_with_and_without_a_login)
+{
+    static const char text[] = "\1\0\0\0\0\0\0\0\2\0\0\0\0\0\0\0\3\0\0\0"
+                               "\4\0\0\0\0\0\0\0\5\0\0\0";
+    for (size_t size = 0; size <= sizeof text; size++) {
+        struct zk_grant g;
+        bool is_good = zk_grant_read(bytes_of(text, size), &g);
+        CHECK_EQ(is_good, size == 20 || size == 32);
+        if (is_good) {
+            struct buf out = buf_empty(100);
+            CHECK(size == 20 || (g.login.users_version == 4 && g.login.user_mark == 5));
+            zk_grant_append(&out, &g);
+            CHECK_BYTES(buf_bytes(&out), bytes_of(text, size));
+            buf_deinit(&out);
+        }
+    }
+    CHECK_EQ(read_changed(1, ZK_VERB_ADMIT), STATUS_MALFORMED);
+}

@@ -111,7 +111,7 @@ TEST(rows_that_cannot_be)
         CHECK_EQ(load(row, wrong[i][0], wrong[i][1]), STATUS_CORRUPT);
     }
     CHECK_EQ(load(row, 0, 6), STATUS_UNSUPPORTED);
-    CHECK_EQ(load(row, 1, 16), STATUS_UNSUPPORTED);
+    CHECK_EQ(load(row, 1, 32), STATUS_UNSUPPORTED);
 }
 
 /* The stamp becomes the version that FENCE compares, and a grant sets it to the token. */

@@ -278,3 +278,168 @@ TEST(strangers_keep_nobody_from_resuming_a_session)
     buf_deinit(&hello);
     stop(w);
 }
+
+/* ---- closes ---------------------------------------------------------------------------------- */
+
+static bool is_locked(struct world *w)
+{
+    struct caller c;
+    caller_open(&c, w, TIMEOUT_MS);
+    CHECK_EQ(ASK(&c, ZK_AUTH, LOGIN), ZK_OK);
+    int32_t error = ASK(&c, ZK_EXISTS, PATH "\0");
+    CHECK(error == ZK_OK || error == ZK_NO_NODE);
+    caller_leave(&c);
+    return error == ZK_OK;
+}
+
+TEST(a_close_behind_a_refused_write_is_answered)
+{
+    struct world *w = start();
+    struct buf out = buf_empty(KIB);
+    caller_open(&other, w, TIMEOUT_MS);
+    w->env.space = MIB;
+    pass(w, 5000);
+    append_request(&out, ZK_SET_DATA, BYTES(PATH ANY ANY));
+    append_request(&out, ZK_CLOSE, BYTES(""));
+    say(&other, buf_bytes(&out));
+    CHECK_EQ(other.got.size, 2 * ERROR_BYTES);
+    say(&owner, buf_bytes(&out));
+    CHECK(!is_locked(w));
+    buf_deinit(&out);
+    stop(w);
+}
+
+TEST(a_close_is_found_in_discarded_input_but_not_in_data)
+{
+    for (unsigned i = 0; i < 8; i++) {
+        struct world *w = start();
+        struct buf out = buf_empty(KIB);
+        bool closes = i % 2 == 0;
+        caller_open(&other, w, TIMEOUT_MS);
+        hold_renewals(w, true); /* The connection stays until its last reply has left. */
+        pass(w, TIMEOUT_MS / 2);
+        w->net.piece_bytes = 1 + i * i * i;
+        append_request(&out, 77, BYTES(""));
+        append_request(&out, ZK_SET_DATA, BYTES("\0\0\0\10\0\0\0\1\377\377\377\365"));
+        append_request(&out, closes ? ZK_CLOSE : ZK_PING, BYTES(""));
+        say(&owner, buf_bytes(&out));
+        hold_renewals(w, false);
+        CHECK(owner.conn == NULL);
+        CHECK_EQ(is_locked(w), !closes);
+        buf_deinit(&out);
+        stop(w);
+    }
+}
+
+/* ---- users ----------------------------------------------------------------------------------- */
+
+#define APP_LOGIN(password) "\0\0\0\0\0\0\0\6digest\0\0\0\5app:" password
+#define APP_RULES "ACL SETUSER app on >1 ~/ +zk|read +zk|write"
+#define LEASE_MS (TIMEOUT_MS + 1200)
+
+static uint8_t resumption[48]; /* the handshake for the owner's session */
+
+/* `other` is a client of Redis in these tests. */
+static void administer(const char *lines)
+{
+    say(&other, bytes_of_text(lines));
+    say(&other, BYTES("\r\n"));
+    pass(other.world, 500);
+    CHECK(other.got.size > 0 && memchr(other.got.data, '-', other.got.size) == NULL);
+}
+
+static struct world *start_with_user(const char *password)
+{
+    struct world *w = world_start(password);
+    caller_dial(&other, w, "a:1");
+    administer("AUTH default p");
+    administer(APP_RULES);
+    caller_open(&owner, w, TIMEOUT_MS);
+    resumption[3] = sizeof resumption - 4;
+    memcpy(resumption + 16, owner.got.data + 8, sizeof resumption - 16);
+    CHECK_EQ(ASK(&owner, ZK_AUTH, APP_LOGIN("1")), ZK_OK);
+    CHECK_EQ(ASK(&owner, ZK_CREATE, EPHEMERAL), ZK_OK);
+    return w;
+}
+
+/* Returns false if the owner is told that its session has expired. */
+static bool resume(struct world *w)
+{
+    caller_leave(&owner);
+    caller_start(&owner, w);
+    say(&owner, bytes_of(resumption, sizeof resumption));
+    CHECK_EQ(owner.got.size, 40u);
+    return get_u32_be(owner.got.data + 8) != 0;
+}
+
+TEST(a_session_runs_out_when_its_user_is_deleted_or_off)
+{
+    static const char *const changes[] = {
+        "ACL DELUSER app",
+        "ACL SETUSER app off",
+        "ACL DELUSER app\r\n" APP_RULES,
+    };
+    for (unsigned i = 0; i < 4 * COUNT_OF(changes); i++) {
+        struct world *w = start_with_user(i % 2 == 0 ? "p" : NULL);
+        bool is_away = i % 4 >= 2;
+        if (is_away) {
+            env_conn_close(owner.conn);
+        }
+        administer(changes[i / 4]);
+        CHECK(owner.conn == NULL);
+        CHECK(!is_away || !resume(w));
+        pass(w, TIMEOUT_MS - 1000);
+        CHECK(!resume(w) && is_locked(w));
+        pass(w, LEASE_MS - TIMEOUT_MS + 1000);
+        CHECK(!is_locked(w));
+        stop(w);
+    }
+}
+
+TEST(a_client_that_is_locked_out_cannot_keep_its_session)
+{
+    static const char *const changes[] = {"ACL SETUSER app resetpass >2", "ACL SETUSER app -@all"};
+    for (unsigned i = 0; i < 4 * COUNT_OF(changes); i++) {
+        struct world *w = start_with_user("p");
+        bool speaks = i % 2 == 0;
+        bool is_restless = i % 4 >= 2;
+        unsigned patience_ms = speaks ? LIMIT_ZOOKEEPER_LOGIN_MS : TIMEOUT_MS;
+        unsigned ms = 0;
+        administer(changes[i / 4]);
+        while (resume(w)) {
+            CHECK(!speaks || ASK(&owner, ZK_AUTH, APP_LOGIN("1")) == ZK_OK);
+            do {
+                pass(w, 1000);
+                ms += 1000;
+                CHECK(ms <= patience_ms + 3000);
+            } while (!is_restless && owner.conn != NULL);
+        }
+        CHECK(ms >= patience_ms && is_locked(w));
+        pass(w, LEASE_MS);
+        CHECK(!is_locked(w));
+        stop(w);
+    }
+}
+
+TEST(new_passwords_other_rights_and_single_failures_keep_a_session)
+{
+    static const char *const changes[] = {
+        "ACL SETUSER app >2",
+        "ACL SETUSER app <1",
+        "ACL SETUSER app -zk|write",
+        "ACL SETUSER app -@all\r\nACL SETUSER app +zk|read",
+        "ACL SETUSER default off",
+    };
+    struct world *w = start_with_user("p");
+    for (unsigned i = 0; i < COUNT_OF(changes); i++) {
+        administer(changes[i]);
+        CHECK(resume(w));
+        CHECK_EQ(ASK(&owner, ZK_AUTH, WRONG_LOGIN), ZK_OK);
+        pass(w, LIMIT_ZOOKEEPER_LOGIN_MS - 1000);
+        CHECK(resume(w));
+        CHECK_EQ(ASK(&owner, ZK_AUTH, APP_LOGIN("2")), ZK_OK);
+        pass(w, TIMEOUT_MS / 2);
+        CHECK_EQ(ASK(&owner, ZK_EXISTS, PATH "\0"), ZK_OK);
+    }
+    stop(w);
+}

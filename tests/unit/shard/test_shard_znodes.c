@@ -247,6 +247,64 @@ TEST(sessions_and_sweeps_outlast_a_restart_with_cold_rows)
     store_medium_destroy(medium);
 }
 
+TEST(a_close_without_a_number_passes_a_hole_but_not_a_move)
+{
+    struct zk_order old = begin_with_ephemeral();
+    struct zk_order c = connect_to(old.session);
+    old.verb = c.verb = ZK_VERB_CLOSE;
+    old.number = c.number = ZK_ANY_NUMBER;
+    CHECK_EQ(run_order(old).verdict, ZK_VERDICT_MOVED);
+    check_done(c);
+    CHECK_EQ(count_nodes(), 0);
+    end();
+}
+
+static void restart_and_win(void)
+{
+    struct replica_base base;
+    struct error error;
+    world_restart(here);
+    CHECK_EQ(shard_replica_events()->restore(here->shard, 0, &base, &error), STATUS_OK);
+    store_ready(&here->store);
+    world_win(here);
+}
+
+static struct zk_order lockout(struct zk_order c, uint64_t at_ms)
+{
+    c.verb = ZK_VERB_LOCK_OUT;
+    c.number = at_ms;
+    c.timeout_ms = 100;
+    return c;
+}
+
+TEST(the_standing_of_a_session_outlasts_restarts_and_late_reports)
+{
+    static const uint8_t login[12] = {[0] = 7, [8] = 9};
+    struct store_medium *medium = store_medium_create();
+    struct zk_grant grant;
+    begin_on(medium, 0, LEVEL_SESSION_USERS);
+    struct zk_order old = connect_to(0);
+    struct zk_order c = connect_to(old.session);
+    c.verb = ZK_VERB_ADMIT;
+    c.body = bytes_of(login, sizeof login);
+    check_done(c);
+    check_done(lockout(connect_to(c.session), 1000));
+    restart_and_win();
+    CHECK_EQ(run_order(lockout(old, 5000)).verdict, ZK_VERDICT_MOVED);
+    CHECK(zk_grant_read(run_order(hello(c.session)).body, &grant));
+    CHECK(grant.login.users_version == 7 && grant.login.user_mark == 9);
+    check_done(lockout(connect_to(c.session), 1099));
+    old = connect_to(c.session);
+    c = connect_to(c.session);
+    check_done(lockout(old, 1100));
+    restart_and_win();
+    CHECK_EQ(run_order(hello(c.session)).verdict, ZK_VERDICT_EXPIRED);
+    CHECK_EQ(renew(&c).number, 0u);
+    check_done(closing(&c));
+    end();
+    store_medium_destroy(medium);
+}
+
 /* ---- the rest of the group ------------------------------------------------------------------- */
 
 TEST(nearly_full_disks_let_a_client_connect_and_delete)
