@@ -397,7 +397,8 @@ static void local_know_absent(struct view *view, struct bytes key)
 {
     struct view_local *v = local_of(view);
     set_row_key(v, key);
-    omap_put(&v->absent, buf_bytes(&v->row_key), NULL);
+    /* A task keeps the key anyway, and a second map would double the time of its last step. */
+    omap_put(v->is_keeping ? &v->kept : &v->absent, buf_bytes(&v->row_key), NULL);
 }
 
 static enum status local_delete(struct view *view, struct bytes key)
