@@ -52,7 +52,7 @@ enum status zk_order_read(struct bytes bytes, struct zk_order *out)
     return d.has_failed || version == 0 || out->verb == 0 ? STATUS_MALFORMED : STATUS_OK;
 }
 
-void zk_answer_append(struct buf *reply, const struct zk_answer *answer)
+uint8_t *zk_answer_reserve(struct buf *reply, const struct zk_answer *answer)
 {
     size_t at = 0;
     size_t size = ANSWER_HEADER_BYTES + answer->body.size;
@@ -61,7 +61,12 @@ void zk_answer_append(struct buf *reply, const struct zk_answer *answer)
     encode_u8(&e, (uint8_t)answer->verdict);
     encode_u64(&e, answer->zxid);
     encode_u32(&e, (uint32_t)answer->error);
-    encode_bytes(&e, answer->body);
+    return e.at;
+}
+
+void zk_answer_append(struct buf *reply, const struct zk_answer *answer)
+{
+    bytes_copy(zk_answer_reserve(reply, answer), answer->body);
 }
 
 bool zk_answer_read(struct bytes reply, struct zk_answer *out)

@@ -98,6 +98,8 @@ struct zk_grant {
 
 /* Appends the answer as a bulk string. */
 void zk_answer_append(struct buf *reply, const struct zk_answer *answer);
+/* Does the same, but returns the place to which the caller must copy the body. */
+uint8_t *zk_answer_reserve(struct buf *reply, const struct zk_answer *answer);
 /* Decodes a whole reply. Returns false for any other, such as an error of the router. */
 MUST_CHECK bool zk_answer_read(struct bytes reply, struct zk_answer *out);
 void zk_grant_append(struct buf *out, const struct zk_grant *grant);

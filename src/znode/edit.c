@@ -77,10 +77,22 @@ static void set_due(struct znode_edit *e, struct znode *node, uint64_t due_ms)
     znode_close_set(&e->rows, &t);
 }
 
+/* The row must be read before it is replaced, but its pages need not. */
+static size_t read_size(struct znode_edit *e, const struct znode *node)
+{
+    struct string s;
+    if (!znode_has_data_row(node)) {
+        return node->data.size;
+    }
+    znode_open_data(&e->rows, node, &s);
+    znode_close_data(&e->rows, &s);
+    return s.size;
+}
+
 static void set_data(struct znode_edit *e, struct znode *node, struct bytes data)
 {
     bool had_row = znode_has_data_row(node);
-    e->summary.bytes -= znode_data(&e->rows, node).size;
+    e->summary.bytes -= read_size(e, node);
     e->summary.bytes += data.size;
     node->stat.data_length = (int32_t)data.size;
     node->data = znode_has_data_row(node) ? none : data;
@@ -235,6 +247,7 @@ void znode_edit_begin(struct znode_edit *e, struct znode_call *call)
     buf_init(&e->events, BUF_UNBOUNDED);
     buf_init(&e->value, BUF_UNBOUNDED);
     znode_rows_open(&e->rows, call, &e->changes.base, true);
+    e->bytes_max = LIMIT_ZNODE_WRITE_BYTES;
     e->summary = call->summary;
     uint64_t least = call->zxid_min + e->summary.offset;
     e->summary.zxid = e->summary.zxid < least ? least : e->summary.zxid + 1;
@@ -246,8 +259,7 @@ void znode_edit_begin(struct znode_edit *e, struct znode_call *call)
 
 bool znode_edit_is_full(const struct znode_edit *e)
 {
-    return e->rows.read_bytes > LIMIT_ZNODE_WRITE_BYTES ||
-           e->changes.written_bytes > LIMIT_ZNODE_WRITE_BYTES;
+    return e->rows.read_bytes > e->bytes_max || e->changes.written_bytes > e->bytes_max;
 }
 
 static bool commit(struct znode_edit *e)

@@ -13,6 +13,7 @@ struct znode_edit {
     struct znode_rows rows;
     struct znode_summary summary; /* with the new zxid */
     bool is_changed;              /* Only then does the edit take effect. */
+    uint64_t bytes_max;           /* LIMIT_ZNODE_WRITE_BYTES, unless the caller raises it */
     /* private */
     struct write_set changes;
     struct buf events;
@@ -22,7 +23,7 @@ struct znode_edit {
 void znode_edit_begin(struct znode_edit *e, struct znode_call *call);
 /* Writes the changes and reports them. Returns false as the operations of znode.h do. */
 MUST_CHECK bool znode_edit_end(struct znode_edit *e);
-/* Returns true beyond LIMIT_ZNODE_WRITE_BYTES. */
+/* Returns true if more than bytes_max is read, or written. */
 bool znode_edit_is_full(const struct znode_edit *e);
 bool znode_is_built_in(struct bytes path);
 

@@ -7,6 +7,9 @@
 #include "znode/path.h"
 #include "znode/request.h"
 
+/* Builds below LEVEL_LARGE_ZNODES take no longer step. */
+#define OLD_STEP_BYTES_MAX (2u * MIB)
+
 void znode_step_append(struct buf *out, const struct znode_step *step)
 {
     jute_put_i32(out, (int32_t)step->kind);
@@ -38,6 +41,7 @@ bool znode_step_decode(struct bytes bytes, struct znode_step *out_step)
     out_step->nodes = (uint64_t)jute_i64(&d);
     out_step->zxid = (uint64_t)jute_i64(&d);
     out_step->multi = out_step->top = (struct bytes){0};
+    out_step->is_large = bytes.size > OLD_STEP_BYTES_MAX;
     if (d.has_failed || bytes.size > ZNODE_STEP_BYTES_MAX || kind < ZNODE_STEP_BEGIN ||
         kind >= ZNODE_STEP_END || out_step->run == 0 || out_step->zxid > ZNODE_LOADED_ZXID_MAX) {
         return false;
@@ -52,6 +56,7 @@ bool znode_step_decode(struct bytes bytes, struct znode_step *out_step)
         d = znode_step_parts(out_step);
         for (struct znode_request part; znode_request_next(&d, &part);) {
             decoder_require(&d, part.opcode == ZK_LOAD);
+            out_step->is_large = out_step->is_large || part.data.size > LIMIT_ZNODE_REQUEST_BYTES;
         }
     }
     return decoder_is_done(&d);
@@ -139,9 +144,8 @@ static bool is_stored(struct znode_rows *r, const struct znode_request *wanted)
     }
     struct buf acl = buf_empty(BUF_UNBOUNDED);
     znode_acl_show(node.acl, r->call->auth_ids, &acl);
-    struct bytes data = znode_data(r, &node);
-    bool is_same = bytes_equal(buf_bytes(&acl), wanted->acl) && bytes_equal(data, wanted->data) &&
-                   (data.data == NULL) == (wanted->data.data == NULL);
+    bool is_same =
+        bytes_equal(buf_bytes(&acl), wanted->acl) && znode_has_data(r, &node, wanted->data);
     buf_deinit(&acl);
     return is_same;
 }

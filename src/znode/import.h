@@ -8,7 +8,7 @@
 
 #include "znode/znode.h"
 
-#define ZNODE_STEP_BYTES_MAX (2u * MIB)
+#define ZNODE_STEP_BYTES_MAX LIMIT_VALUE_BYTES
 #define ZNODE_IMPORT_IS_OVER "ERR somebody has given this import up, or has begun another"
 #define ZNODE_IMPORT_CANNOT_STORE "ERR a znode cannot be stored"
 #define ZNODE_IMPORT_MISCOUNTS "ERR the cluster has another number of znodes than the source"
@@ -38,6 +38,7 @@ struct znode_step {
     uint64_t zxid;      /* OPEN and GRAFT: the source's last */
     struct bytes multi; /* LOAD, COMPARE and GRAFT: a request whose parts are all ZK_LOAD */
     struct bytes top;   /* only STAGE and REPLACE */
+    bool is_large;      /* Decoding sets this if the step needs LEVEL_LARGE_ZNODES. */
 };
 
 void znode_step_append(struct buf *out, const struct znode_step *step);

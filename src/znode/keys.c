@@ -104,7 +104,9 @@ bool znode_each_key(struct bytes request, uint64_t session, znode_key_fn fn, voi
     if (request.size == 0 && session != 0) {
         name(&n, ZNODE_ROW_EPHEMERALS, znode_session_name(&session));
     }
-    if (!n.goes_on || !znode_request_decode(request, &q)) {
+    /* Naming cannot pause, so a large multi finds its rows as it runs (znode_expect_parts). */
+    bool is_left = znode_request_is_large(request) && get_u32_be(request.data) == ZK_MULTI;
+    if (!n.goes_on || is_left || !znode_request_decode(request, &q)) {
         return n.goes_on;
     }
     if (q.opcode == ZK_MULTI || q.opcode == ZK_MULTI_READ) {
@@ -115,4 +117,25 @@ bool znode_each_key(struct bytes request, uint64_t session, znode_key_fn fn, voi
         name_rows(&n, &q);
     }
     return n.goes_on;
+}
+
+static bool expect(void *ctx, struct bytes key)
+{
+    struct znode_rows *r = ctx;
+    struct object object;
+    enum status status = view_get(r->view, key, &object);
+    (void)status; /* The view notes what it has missed. */
+    return znode_spend(r, WORK_PAGE);
+}
+
+void znode_expect_parts(struct znode_rows *r, struct decoder list)
+{
+    size_t count = ZNODE_PARTS_AHEAD;
+    struct naming n = {.fn = expect,
+                       .ctx = r,
+                       .goes_on = !r->has_stopped,
+                       .session = r->call->session};
+    for (struct znode_request q; count > 0 && znode_request_next(&list, &q); count--) {
+        name_rows(&n, &q);
+    }
 }

@@ -50,6 +50,26 @@ static void put_children(struct reader *r, const struct znode *node)
     }
 }
 
+static void put_data(struct reader *r, const struct znode *node)
+{
+    struct string s;
+    if (!znode_has_data_row(node)) {
+        jute_put_nullable(r->out, node->data);
+        return;
+    }
+    znode_open_data(&r->rows, node, &s);
+    if (!string_is_flat(&s) && !r->rows.may_wait) {
+        r->rows.view->execution->memory += s.size; /* Reads that hold much memory take turns. */
+    }
+    if (string_expect(&s, s.size)) {
+        jute_put_i32(r->out, (int32_t)s.size);
+        /* With room for the Stat, the reply need not grow and be copied. */
+        string_read(&s, 0, s.size, buf_reserve(r->out, s.size + sizeof node->stat));
+        buf_extend(r->out, s.size);
+    }
+    znode_close_data(&r->rows, &s);
+}
+
 static int32_t descendants_of(const struct reader *r, const struct znode *node)
 {
     uint64_t count = znode_path_is_root(node->path) ? r->rows.call->summary.nodes - 1
@@ -75,10 +95,11 @@ static enum zk_error read_node(struct reader *r, const struct znode_request *q)
     if (error != ZK_OK) {
         return error;
     }
-    if (q->opcode == ZK_GET_DATA && (size_t)node.stat.data_length > r->bytes_max) {
+    if (q->opcode == ZK_GET_DATA &&
+        r->out->size - r->at + (size_t)node.stat.data_length > r->bytes_max) {
         r->bytes_max = 0; /* The reply cannot fit, so the data need not be fetched. */
     } else if (q->opcode == ZK_GET_DATA) {
-        jute_put_nullable(r->out, znode_data(&r->rows, &node));
+        put_data(r, &node);
     } else if (q->opcode == ZK_GET_ACL) {
         znode_acl_show(node.acl, r->rows.call->auth_ids, r->out);
     } else if (q->opcode == ZK_GET_ALL_CHILDREN_NUMBER) {
@@ -96,7 +117,10 @@ static void read_parts(struct reader *r, struct bytes list)
 {
     struct decoder d = decoder_of(list);
     struct znode_request part;
-    while (has_room(r) && !r->rows.has_stopped && znode_request_next(&d, &part)) {
+    for (size_t i = 0; has_room(r) && !r->rows.has_stopped && znode_request_next(&d, &part); i++) {
+        if (r->rows.may_wait && i % ZNODE_PARTS_AHEAD == 0) {
+            znode_expect_parts(&r->rows, d);
+        }
         size_t at = r->out->size;
         jute_put_part(r->out, part.opcode, ZK_OK);
         enum zk_error error = read_node(r, &part);
@@ -127,11 +151,24 @@ static enum zk_event missed_event(struct reader *r,
     return MAX(node.stat.pzxid, node.staged_zxid) > seen ? ZK_EVENT_CHILDREN : ZK_EVENT_NONE;
 }
 
+static void expect_paths(struct reader *r, struct decoder paths, uint32_t count)
+{
+    for (; count > 0 && znode_spend(&r->rows, WORK_PAGE); count--) {
+        struct bytes path = jute_bytes(&paths);
+        if (path.size <= LIMIT_ZNODE_PATH_BYTES) {
+            znode_expect_row(&r->rows, ZNODE_ROW_NODE, path);
+        }
+    }
+}
+
 static void put_missed_events(struct reader *r, const struct znode_request *q)
 {
     struct decoder d = decoder_of(q->list);
     for (unsigned vector = 0; vector < ZNODE_ONE_SHOT_VECTORS; vector++) {
         for (uint32_t left = jute_count(&d); left > 0 && !r->rows.has_stopped; left--) {
+            if (r->rows.may_wait && left % ZNODE_PARTS_AHEAD == 0) {
+                expect_paths(r, d, ZNODE_PARTS_AHEAD);
+            }
             uint8_t event = (uint8_t)missed_event(r, vector, jute_bytes(&d), q->zxid);
             buf_append(r->out, &event, 1);
         }
@@ -183,8 +220,8 @@ bool znode_read(struct znode_call *call, struct bytes request, struct buf *out_r
     r.out = out_reply;
     r.bytes_max = call->reply_bytes_max > 0 ? call->reply_bytes_max : LIMIT_ZNODE_REPLY_BYTES;
     r.at = znode_reply_begin(out_reply);
-    znode_rows_open(&r.rows, call, call->view, false);
-    enum zk_error error = znode_request_decode(request, &q) ? run(&r, &q) : ZK_MARSHALLING_ERROR;
+    znode_rows_open(&r.rows, call, call->view, call->may_wait);
+    enum zk_error error = znode_request_decode(request, &q) ? run(&r, &q) : q.error;
     znode_reply_end(out_reply,
                     r.at,
                     call->summary.zxid,

@@ -73,7 +73,7 @@ static void decode_field(struct decoder *d, enum field field, struct znode_reque
         break;
     case DATA:
         r->data = jute_bytes(d);
-        decoder_require(d, r->data.size <= LIMIT_ZNODE_REQUEST_BYTES);
+        decoder_require(d, r->data.size <= LIMIT_ZOOKEEPER_BUFFER_BYTES);
         break;
     case ACL:
         r->acl = jute_acl(d);
@@ -136,14 +136,17 @@ bool znode_request_decode(struct bytes bytes, struct znode_request *out_request)
     int32_t opcode = jute_i32(&d);
     const struct layout *layout = decode_body(&d, opcode, out_request);
     bool has_parts = opcode == ZK_MULTI || opcode == ZK_MULTI_READ;
+    uint32_t parts = 0;
     for (struct znode_request part; has_parts && znode_request_next(&d, &part);) {
-        decoder_require(&d, layout_of(part.opcode)->part_of == opcode);
+        decoder_require(&d,
+                        layout_of(part.opcode)->part_of == opcode && ++parts <= LIMIT_ZNODE_PARTS);
     }
     for (unsigned i = 0; i < layout->vectors; i++) {
         for (uint32_t left = jute_count(&d); left > 0 && !d.has_failed; left--) {
-            decoder_require(&d, jute_bytes(&d).data != NULL);
+            decoder_require(&d, jute_bytes(&d).data != NULL && ++parts <= LIMIT_ZNODE_PARTS);
         }
     }
+    out_request->error = parts > LIMIT_ZNODE_PARTS ? ZK_BAD_ARGUMENTS : ZK_MARSHALLING_ERROR;
     return !d.has_failed;
 }
 
@@ -151,8 +154,9 @@ enum znode_access znode_access_of(struct bytes request)
 {
     struct decoder d = decoder_of(request);
     int32_t opcode = jute_i32(&d);
+    uint32_t parts = 0;
     for (struct znode_request part; opcode == ZK_MULTI && znode_request_next(&d, &part);) {
-        if (layout_of(part.opcode)->access != ZNODE_FREES) {
+        if (layout_of(part.opcode)->access != ZNODE_FREES || ++parts > LIMIT_ZNODE_PARTS) {
             return ZNODE_WRITES;
         }
     }

@@ -2,6 +2,7 @@
 #ifndef ZNODE_REQUEST_H
 #define ZNODE_REQUEST_H
 
+#include "base/limits.h"
 #include "base/status.h"
 #include "protocol/jute.h"
 
@@ -24,13 +25,20 @@ struct znode_request {
     int64_t ttl_ms;
     bool watches;
     struct zk_stat stat;
-    int64_t zxid;      /* the last that the sender of setWatches has seen */
-    struct bytes list; /* the parts of a multi, or the vectors of setWatches */
+    int64_t zxid;        /* the last that the sender of setWatches has seen */
+    struct bytes list;   /* the parts of a multi, or the vectors of setWatches */
+    enum zk_error error; /* for the client, if decoding has failed */
 };
 
-/* Returns false if the opcode is foreign or the request is malformed, in whichever part. */
+/* Returns false if the opcode is foreign, a part is malformed, or the parts are too many. */
 MUST_CHECK bool znode_request_decode(struct bytes bytes, struct znode_request *out_request);
 /* Takes the next part off the `list` of a multi. Returns false at the end. */
 bool znode_request_next(struct decoder *list, struct znode_request *out_part);
+
+/* Only a raised --zookeeper-max-buffer lets such a request in, from LEVEL_LARGE_ZNODES on. */
+static inline bool znode_request_is_large(struct bytes request)
+{
+    return request.size > LIMIT_ZNODE_REQUEST_BYTES;
+}
 
 #endif

@@ -232,13 +232,48 @@ enum zk_error znode_reach(struct znode_rows *r,
     return znode_acl_allows(out_node->acl, r->call->auth_ids, permissions) ? ZK_OK : ZK_NO_AUTH;
 }
 
-struct bytes znode_data(struct znode_rows *r, const struct znode *node)
+void znode_open_data(struct znode_rows *r, const struct znode *node, struct string *s)
 {
-    struct bytes data = node->data;
-    if (znode_has_data_row(node)) {
-        znode_require(r, get_string(r, ZNODE_ROW_DATA, node->path, &data));
+    struct bytes key = znode_key(&r->key, ZNODE_ROW_DATA, node->path);
+    struct object object = {0};
+    ensure(znode_has_data_row(node));
+    znode_require(r, get_object(r, key, &object) && object.type == OBJECT_TYPE_STRING);
+    r->read_bytes += node->path.size + object.value.size;
+    string_open(s, r->view, key, r->has_stopped ? NULL : &object);
+    pages_fail(&s->pages, r->has_stopped ? STATUS_NOT_CACHED : STATUS_OK);
+}
+
+void znode_close_data(struct znode_rows *r, struct string *s)
+{
+    r->has_stopped = r->has_stopped || !string_is_ok(s);
+    string_close(s);
+}
+
+struct comparison {
+    struct bytes data;
+    bool is_same;
+};
+
+static bool compare_piece(void *ctx, size_t offset, struct bytes piece)
+{
+    struct comparison *c = ctx;
+    c->is_same = bytes_equal(piece, bytes_of(c->data.data + offset, piece.size));
+    return c->is_same;
+}
+
+bool znode_has_data(struct znode_rows *r, const struct znode *node, struct bytes data)
+{
+    if (!znode_has_data_row(node)) {
+        return bytes_equal(node->data, data) && (node->data.data == NULL) == (data.data == NULL);
     }
-    return data;
+    struct string s;
+    struct comparison c = {.data = data};
+    znode_open_data(r, node, &s);
+    if (s.size == data.size) {
+        string_visit(&s, 0, s.size, compare_piece, &c);
+    }
+    znode_close_data(r, &s);
+    return c.is_same;
 }
 
 void znode_open_set(struct znode_rows *r, enum znode_row row, struct bytes name, struct tree *t)
@@ -294,8 +329,15 @@ void znode_put_row(struct znode_rows *r, enum znode_row row, struct bytes name, 
 {
     struct object object = {.type = OBJECT_TYPE_STRING, .value = value};
     ensure(is_of_edit(r));
-    if (znode_spend(r, WORK_PAGE + name.size + value.size)) {
-        enum status status = view_put(r->view, znode_key(&r->key, row, name), &object);
+    if (!znode_spend(r, WORK_PAGE + name.size + value.size)) {
+        return;
+    }
+    struct bytes key = znode_key(&r->key, row, name);
+    if (value.size > STRING_FLAT_BYTES) {
+        reached("zookeeper: a znode gets pages");
+        r->has_stopped = !string_store(r->view, key, &object);
+    } else {
+        enum status status = view_put(r->view, key, &object);
         r->has_stopped = status != STATUS_OK; /* The disk may have failed. */
     }
 }

@@ -6,6 +6,7 @@
 #ifndef ZNODE_ROWS_H
 #define ZNODE_ROWS_H
 
+#include "keyspace/string.h"
 #include "keyspace/tree/tree.h"
 #include "znode/stage.h"
 #include "znode/znode.h"
@@ -13,6 +14,8 @@
 /* Longer data has a row of its own, so that a new descendant does not rewrite it. */
 #define ZNODE_INLINE_BYTES KIB
 #define ZNODE_CONTAINER_TTL (-1)
+/* A large request has the rows of so many parts fetched together. */
+#define ZNODE_PARTS_AHEAD 256u
 
 enum znode_row {
     ZNODE_ROW_NODE = 'n',       /* by path: a string */
@@ -89,7 +92,11 @@ enum zk_error znode_reach(struct znode_rows *r,
                           struct bytes path,
                           unsigned permissions,
                           struct znode *out_node);
-struct bytes znode_data(struct znode_rows *r, const struct znode *node);
+/* Opens a node's data, which may have pages. No other row may be used until it is closed. */
+void znode_open_data(struct znode_rows *r, const struct znode *node, struct string *s);
+void znode_close_data(struct znode_rows *r, struct string *s);
+/* Returns true if the node has this data. Null differs from empty data. */
+bool znode_has_data(struct znode_rows *r, const struct znode *node, struct bytes data);
 /*
  * Opens a collection, of which only one may be open, and no other row be used meanwhile. Closing it
  * saves its changes.
@@ -99,6 +106,8 @@ void znode_close_set(struct znode_rows *r, struct tree *t);
 
 /* Has the row fetched as well, when the operation next waits. */
 void znode_expect_row(struct znode_rows *r, enum znode_row row, struct bytes name);
+/* Does that for the rows of the next parts of a multi (keys.c). */
+void znode_expect_parts(struct znode_rows *r, struct decoder list);
 /* Says that another row proves this one absent (ZK-2). */
 void znode_know_absent(struct znode_rows *r, enum znode_row row, struct bytes name);
 /* A row that is put or deleted must have been read, or be known as absent. */

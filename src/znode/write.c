@@ -16,6 +16,7 @@ struct writer {
     struct buf *out;
     struct buf acl;
     struct buf path; /* with its sequence number */
+    bool is_large;
 };
 
 static bool has_ttl(int32_t mode)
@@ -245,6 +246,9 @@ static bool run_multi(struct writer *w, struct bytes list)
     size_t body = w->out->size;
     size_t tried = 0;
     for (; error == ZK_OK && znode_request_next(&d, &part); tried++) {
+        if (w->is_large && tried % ZNODE_PARTS_AHEAD == 0) {
+            znode_expect_parts(&w->edit.rows, d);
+        }
         int32_t opcode = opcode_of_result(&part);
         jute_put_part(w->out, opcode, ZK_OK);
         error = znode_edit_is_full(&w->edit) ? ZK_BAD_ARGUMENTS : run(w, &part, opcode);
@@ -271,10 +275,16 @@ bool znode_write(struct znode_call *call, struct bytes request, struct buf *out_
     buf_init(&w.acl, BUF_UNBOUNDED);
     buf_init(&w.path, BUF_UNBOUNDED);
     znode_edit_begin(&w.edit, call);
+    /* The steps of an import had such sizes at earlier levels too, and so keep their limit. */
+    w.is_large = znode_request_is_large(request) && !call->is_import;
+    if (w.is_large) {
+        w.edit.bytes_max =
+            MIN(request.size * (LIMIT_ZNODE_WRITE_BYTES / MIB), LIMIT_ZNODE_LARGE_WRITE_BYTES);
+    }
     enum zk_error error = ZK_OK;
     bool is_good = false;
     if (!znode_request_decode(request, &q)) {
-        error = ZK_MARSHALLING_ERROR;
+        error = q.error;
     } else if (q.opcode == ZK_MULTI) {
         is_good = run_multi(&w, q.list);
     } else {

@@ -59,6 +59,7 @@ struct znode_call {
     uint64_t session;       /* The caller has checked that it is alive. */
     struct bytes auth_ids;  /* see znode/acl.h */
     size_t reply_bytes_max; /* If not 0, this replaces LIMIT_ZNODE_REPLY_BYTES for a read. */
+    bool may_wait; /* Nothing is applied while this read pauses, so it may fetch rows as it runs. */
 
     /* The rest concerns only operations that write. */
     unsigned level; /* of the group */

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/endian.h"
+#include "format/zk_message.h"
 #include "protocol/resp_writer.h"
 #include "shard/txn/internal.h"
 
@@ -173,16 +174,24 @@ static void find_highest(struct bytes commands, struct need *highest)
     }
 }
 
+/* Decodes a command that has a single argument. */
+static bool read_internal(struct bytes command,
+                          struct entry_command *out,
+                          struct bytes *out_argument)
+{
+    struct entry_reader reader;
+    entry_reader_of(command, &reader);
+    return entry_next(&reader, out) == STATUS_OK &&
+           entry_next_arg(&reader, out_argument) == STATUS_OK;
+}
+
 /* Runs find_highest on the body of a transaction command. */
 static void find_highest_inside(struct bytes command, struct need *highest)
 {
-    struct entry_reader reader;
     struct entry_command c;
     struct bytes argument;
     struct txn_work work;
-    entry_reader_of(command, &reader);
-    if (entry_next(&reader, &c) != STATUS_OK || entry_next_arg(&reader, &argument) != STATUS_OK ||
-        txn_work_read(argument, &work) != STATUS_OK) {
+    if (!read_internal(command, &c, &argument) || txn_work_read(argument, &work) != STATUS_OK) {
         return;
     }
     if ((work.flags & TXN_IS_SEQUENCED) != 0) {
@@ -202,6 +211,15 @@ static void find_highest_inside(struct bytes command, struct need *highest)
     }
 }
 
+static bool has_large_request(struct bytes command)
+{
+    struct bytes argument;
+    struct entry_command c;
+    struct zk_order order;
+    return read_internal(command, &c, &argument) && zk_order_read(argument, &order) == STATUS_OK &&
+           order.body.size > LIMIT_ZNODE_REQUEST_BYTES;
+}
+
 bool shard_level_permits(struct shard *s, struct shard_request *r, const struct command *command)
 {
     if (s->state.level >= s->options.level_newest) {
@@ -210,6 +228,8 @@ bool shard_level_permits(struct shard *s, struct shard_request *r, const struct 
     struct need highest = {.command = command, .level = command->level};
     if (command->argument == ARGUMENT_WORK) {
         find_highest_inside(r->bytes, &highest);
+    } else if (command->argument == ARGUMENT_ZNODES && has_large_request(r->bytes)) {
+        highest.level = LEVEL_LARGE_ZNODES;
     }
     if (highest.level <= s->state.level) {
         return true;

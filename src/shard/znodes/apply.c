@@ -242,6 +242,12 @@ static bool write_tree(struct run *r)
     return take_reply(r);
 }
 
+/* It names no rows beforehand, and like a large multi has a reply that a retry loses (DUP-8). */
+static bool is_large_logged_read(const struct zk_order *order)
+{
+    return order->verb == ZK_VERB_LOGGED_READ && order->body.size > LIMIT_ZNODE_REQUEST_BYTES;
+}
+
 /* A read that must run outside the log leaves a hole, so that no later write passes it (ZK-20). */
 static bool read_in_order(struct run *r)
 {
@@ -250,11 +256,12 @@ static bool read_in_order(struct run *r)
     if (r->answer.verdict != ZK_VERDICT_DONE) {
         return znode_read_summary(&r->call);
     }
-    r->call.reply_bytes_max = LOGGED_REPLY_BYTES_MAX;
+    r->call.may_wait = is_large_logged_read(&r->order);
+    r->call.reply_bytes_max = r->call.may_wait ? 0 : LOGGED_REPLY_BYTES_MAX;
     if (!read_tree(r)) {
         return false;
     }
-    if (r->answer.error == ZK_MARSHALLING_ERROR) {
+    if (r->answer.error == ZK_MARSHALLING_ERROR && !r->call.may_wait) {
         reached("zookeeper: a logged read is too large");
         return refuse(r, ZK_VERDICT_TOO_LARGE);
     }
@@ -439,7 +446,7 @@ bool shard_znodes_each_key(struct shard *s, struct bytes argument, command_key_f
         return true;
     }
     struct naming to = {fn, ctx, order.verb != ZK_VERB_READ};
-    if (verbs[order.verb].has_request) {
+    if (verbs[order.verb].has_request && !is_large_logged_read(&order)) {
         return znode_each_key(order.body, order.session, name_key, &to);
     }
     return znode_each_key((struct bytes){0}, order.session, name_key, &to) &&
@@ -463,10 +470,13 @@ static bool run_verb(struct run *r)
     return is_done;
 }
 
-static void conclude(struct run *r, struct buf *reply)
+static bool conclude(struct run *r, struct buf *reply)
 {
     struct shard *s = r->shard;
     r->answer.zxid = r->call.summary.zxid;
+    if (r->order.verb == ZK_VERB_READ) {
+        return view_copy(r->call.view, zk_answer_reserve(reply, &r->answer), r->answer.body);
+    }
     zk_answer_append(reply, &r->answer);
     if (r->call.has_new_zxid) {
         report(r, &(struct znode_change){ZNODE_CHANGE_END, .zxid = r->answer.zxid});
@@ -477,9 +487,10 @@ static void conclude(struct run *r, struct buf *reply)
     if (r->call.has_new_zxid && r->order.verb != ZK_VERB_SWEEP && !r->lane.is_ahead) {
         sweeper_inform(s, &r->call.summary, 0);
     }
-    if (s->options.zk_applied != NULL && r->order.verb != ZK_VERB_READ) {
+    if (s->options.zk_applied != NULL) {
         s->options.zk_applied(s->env, r->lane.at->index, r->call.now_ms, &r->order, &r->answer);
     }
+    return true;
 }
 
 enum status shard_znodes_run(struct shard *s, const struct command_call *call)
@@ -500,9 +511,7 @@ enum status shard_znodes_run(struct shard *s, const struct command_call *call)
         .ctx = &r,
     };
     buf_init(&r.body, BUF_UNBOUNDED);
-    if (run_verb(&r)) {
-        conclude(&r, call->reply);
-    } else {
+    if (!run_verb(&r) || !conclude(&r, call->reply)) {
         status = r.order.verb == ZK_VERB_READ ? STATUS_NOT_CACHED : shard_apply_stopped(s);
     }
     buf_deinit(&r.body);

@@ -528,3 +528,44 @@ TEST(a_deposed_leader_refuses_a_delayed_contender)
     buf_deinit(&a.reply);
     end();
 }
+
+/* ---- large requests (ZK-27) ------------------------------------------------------------------ */
+
+TEST(a_large_request_raises_the_level_and_its_pages_are_counted)
+{
+    begin();
+    struct zk_order c = connect_to(0);
+    for (uint32_t size = MIB / 2; size < 3 * MIB; size += MIB) {
+        begin_packet(ZK_SET_DATA, "/");
+        jute_put_i32(&packet, (int32_t)size);
+        memset(encoder_append(&packet, size).at, 'x', size);
+        jute_put_i32(&packet, ZK_ANY_VERSION);
+        CHECK_EQ(run_order(next_write(&c)).error, ZK_OK);
+        CHECK_EQ(shard_level(here->shard), size < MIB ? LEVEL_ZOOKEEPER : LEVEL_LARGE_ZNODES);
+    }
+    for (unsigned i = 0; shard_page_counts(here->shard).chores > 0; i++) {
+        CHECK(i < 1000);
+        fake_env_advance(&here->env, 10);
+        world_settle(here);
+    }
+    end();
+}
+
+TEST(a_large_read_in_the_log_has_its_whole_reply)
+{
+    const unsigned paths = MIB / 16;
+    begin();
+    struct zk_order c = connect_to(0);
+    c.verb = ZK_VERB_LOGGED_READ;
+    begin_packet(ZK_SET_WATCHES, NULL);
+    jute_put_i64(&packet, 0);
+    jute_put_i64(&packet, 0); /* The first two vectors are empty. */
+    jute_put_i32(&packet, (int32_t)paths);
+    for (unsigned i = 0; i < paths; i++) {
+        jute_put_bytes(&packet, bytes_of_text("/zookeeper/gone"));
+    }
+    struct zk_answer answer = run_order(next_write(&c));
+    CHECK(answer.verdict == ZK_VERDICT_DONE && answer.body.size == paths);
+    CHECK_EQ(answer.body.data[paths - 1], ZK_EVENT_DELETED);
+    end();
+}

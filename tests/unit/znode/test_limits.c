@@ -51,7 +51,7 @@ TEST(large_data_bounds_replies_multis_and_the_end_of_a_session)
         create("/", ZK_MODE_EPHEMERAL_SEQUENTIAL);
         CHECK_EQ(set_size(numbered("/", i), LIMIT_ZNODE_REQUEST_BYTES), ZK_OK);
     }
-    CHECK_EQ(set_size("/", LIMIT_ZNODE_REQUEST_BYTES + 1), ZK_MARSHALLING_ERROR);
+    CHECK_EQ(set_size("/", LIMIT_ZOOKEEPER_BUFFER_BYTES + 1), ZK_MARSHALLING_ERROR);
     for (unsigned fewer = 0; fewer < 2; fewer++) {
         begin_multi(ZK_MULTI_READ);
         for (unsigned i = fewer; i < LIMIT_ZNODE_REPLY_BYTES / MIB; i++) {
@@ -69,5 +69,63 @@ TEST(large_data_bounds_replies_multis_and_the_end_of_a_session)
     }
     operate(znode_end_session);
     CHECK(f.call.is_unfinished && f.call.summary.ephemerals == 1);
+    fixture_close();
+}
+
+TEST(the_pages_of_large_data_do_not_count_when_it_goes)
+{
+    const unsigned size = LIMIT_ZNODE_WRITE_BYTES / 2 + 1;
+    fixture_open();
+    uint64_t bytes = f.call.summary.bytes;
+    for (unsigned i = 0; i < 2; i++) {
+        create("/", ZK_MODE_EPHEMERAL_SEQUENTIAL);
+        CHECK_EQ(set_size(numbered("/", i), size), ZK_OK);
+        CHECK(f.base.pauses >= size / WORK_STEP);
+    }
+    f.base.is_cold = true;
+    CHECK_EQ(number(ZK_GET_DATA, numbered("/", 1)), size);
+    CHECK_EQ(decode_bytes(&f.body, size).data[size - 1], 'x');
+    CHECK_EQ(jute_stat(&f.body).data_length, size);
+    create("/last", ZK_MODE_PLAIN);
+    begin_multi(ZK_MULTI);
+    erase(numbered("/", 0));
+    erase(numbered("/", 1));
+    erase("/last");
+    end_multi();
+    CHECK(f.call.summary.nodes == ZNODE_BUILT_IN && f.call.summary.bytes == bytes);
+    fixture_close();
+}
+
+TEST(a_large_multi_may_read_more_and_fetches_its_rows_together)
+{
+    const unsigned count = LIMIT_ZNODE_WRITE_BYTES / KIB;
+    const unsigned nodes = 1024;
+    fixture_open();
+    for (unsigned i = 0; i < nodes; i++) {
+        create("/", ZK_MODE_SEQUENTIAL);
+        set_size(numbered("/", i), KIB);
+    }
+    f.base.execution.work_max = UINT64_MAX;
+    begin_multi(ZK_MULTI);
+    for (unsigned i = 0; i < count; i++) {
+        begin(ZK_CHECK, numbered("/", i % nodes));
+        jute_put_i32(&f.request, ZK_ANY_VERSION);
+    }
+    erase(numbered("/", 0));
+    end_multi();
+    CHECK(f.call.has_new_zxid && f.base.pauses < nodes / 16);
+    fixture_close();
+}
+
+TEST(a_multi_has_only_so_many_parts)
+{
+    fixture_open();
+    for (unsigned more = 0; more < 2; more++) {
+        begin_multi(ZK_MULTI);
+        for (unsigned i = 0; i < LIMIT_ZNODE_PARTS + more; i++) {
+            erase("/x");
+        }
+        CHECK_EQ(end_multi(), more > 0 ? ZK_BAD_ARGUMENTS : ZK_OK);
+    }
     fixture_close();
 }
