@@ -137,8 +137,9 @@ struct options_local {
     uint32_t sentinel_port;        /* likewise */
     uint32_t zookeeper_port;       /* likewise */
     bool has_zookeeper;
-    const char *copies; /* NULL if not given */
-    uint32_t groups;    /* 0 if not given */
+    uint64_t zookeeper_packet_bytes_max; /* 0 if not given */
+    const char *copies;                  /* NULL if not given */
+    uint32_t groups;                     /* 0 if not given */
 };
 
 /* These are the values of an option that may be repeated. */

@@ -86,6 +86,12 @@ const struct option options_server_table[] = {
      .min = 100, .max = 86400000, .fallback = "40000", .blocks = true,
      .topic = OPTION_TOPIC_ZOOKEEPER,
      .help = "the longest timeout that a ZooKeeper session gets"},
+    {"--zookeeper-max-buffer", "SIZE", OPTION_BYTES,
+     offsetof(struct options, node.zookeeper_packet_bytes_max),
+     .min = KIB, .max = LIMIT_ZOOKEEPER_BUFFER_BYTES,
+     .topic = OPTION_TOPIC_ZOOKEEPER,
+     .help = "the longest request of a ZooKeeper client, and so the largest znode, like\n"
+             "jute.maxbuffer. Give 1kb to 64mb. Default: one byte less than 1mb."},
     {"--announce-host", "HOST", OPTION_TEXT, offsetof(struct options, node.announce_host),
      .topic = OPTION_TOPIC_ADDRESSES,
      .help = "the host that clients are told for this node. Default: the first host that is\n"
@@ -444,6 +450,10 @@ const struct option options_local_table[] = {
     {"--zookeeper-port", "PORT", OPTION_NUMBER, offsetof(struct options_local, zookeeper_port),
      .min = 1, .max = UINT16_MAX - OPTIONS_INITIAL_MEMBERS_MAX,
      .help = "serves ZooKeeper's clients from this port on"},
+    {"--zookeeper-max-buffer", "SIZE", OPTION_BYTES,
+     offsetof(struct options_local, zookeeper_packet_bytes_max),
+     .min = KIB, .max = LIMIT_ZOOKEEPER_BUFFER_BYTES,
+     .help = "the longest request of a ZooKeeper client, as for `dougong server`"},
     {"--groups", "G", OPTION_NUMBER, offsetof(struct options_local, groups),
      .min = 1, .max = LIMIT_GROUPS,
      .help = "how many groups share the keys, as for `dougong server`"},

@@ -93,6 +93,9 @@ static enum status set_bytes(const struct assignment *a, uint64_t *out_field)
                             "must be %" PRIu32 " bytes or more; say a number with kb, mb or gb",
                             a->option->min);
     }
+    if (a->option->max != 0 && bytes > a->option->max) {
+        return refuse_value(a, "must be %" PRIu32 "mb or less", a->option->max / MIB);
+    }
     *out_field = bytes;
     return STATUS_OK;
 }

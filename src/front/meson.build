@@ -16,6 +16,7 @@ front_lib = static_library(
         'zookeeper/client.c',
         'zookeeper/closing.c',
         'zookeeper/handshake.c',
+        'zookeeper/large.c',
         'zookeeper/lockout.c',
         'zookeeper/logged_reads.c',
         'zookeeper/login.c',

@@ -51,7 +51,7 @@
 #define KILL_LIMIT_MS 5000u
 #define STOP_POLL_MS 100u
 #define LAST_LINE_BYTES 1024
-#define ARGV_WORDS 26 /* a node's program name, verb and options */
+#define ARGV_WORDS 28 /* a node's program name, verb and options */
 
 struct local_node {
     uint32_t number;
@@ -72,6 +72,7 @@ struct local {
     struct local_node nodes[OPTIONS_INITIAL_MEMBERS_MAX];
     char cluster[OPTIONS_INITIAL_MEMBERS_MAX * (sizeof HOST + sizeof ":65535")];
     char groups[16];
+    char zookeeper_max_buffer[24];
     char cache_memory[32];
     char io_threads[16];
     struct children children; /* at [number - 1] */
@@ -153,6 +154,9 @@ static _Noreturn void become_node(const struct local *l, const struct local_node
     }
     if (n->zookeeper[0] != '\0') {
         add_option(&argv, "--listen-zookeeper", n->zookeeper);
+    }
+    if (l->options.zookeeper_packet_bytes_max > 0) {
+        add_option(&argv, "--zookeeper-max-buffer", l->zookeeper_max_buffer);
     }
     if (n->sentinel[0] != '\0') {
         add_option(&argv, "--listen-sentinel", n->sentinel);
@@ -256,6 +260,10 @@ static bool lay_out(struct local *l)
 {
     char *cluster = l->cluster;
     size_t room = sizeof l->cluster;
+    (void)snprintf(l->zookeeper_max_buffer,
+                   sizeof l->zookeeper_max_buffer,
+                   "%" PRIu64 "b",
+                   l->options.zookeeper_packet_bytes_max);
     (void)snprintf(l->groups, sizeof l->groups, "%" PRIu32, l->options.groups);
     (void)snprintf(l->cache_memory,
                    sizeof l->cache_memory,

@@ -284,6 +284,9 @@ struct node *node_create(struct env *env, const struct node_options *options)
     node->settings =
         options->settings != NULL ? *options->settings : (struct settings)SETTINGS_DEFAULT;
     node->settings.is_expiring = !options->is_expiry_off;
+    uint32_t packet_bytes = (uint32_t)options->config.zookeeper_packet_bytes_max;
+    node->settings.zookeeper_max_buffer =
+        packet_bytes != 0 ? packet_bytes : LIMIT_ZNODE_REQUEST_BYTES;
     if (options->config.client_order != NULL && strcmp(options->config.client_order, "key") == 0) {
         node->settings.client_order = CLIENT_ORDER_KEY;
     }
@@ -490,6 +493,7 @@ static enum status start_server(struct node *node, struct error *error)
         .zookeeper.timeouts.min_ms = node->options.config.zookeeper_timeout_min_ms,
         .zookeeper.timeouts.max_ms = node->options.config.zookeeper_timeout_max_ms,
         .zookeeper.user = node->options.config.zookeeper_user,
+        .zookeeper.packet_bytes_max = node->settings.zookeeper_max_buffer,
         .zookeeper.feed = node->znode_feed,
         .zookeeper.ensemble = &node->ensemble->face,
         .zookeeper.is_plain_closed = node->options.is_zookeeper_plain_closed,

@@ -1,6 +1,7 @@
 /* This file connects src/notify to the node's replicas. */
 #include "base/endian.h"
 #include "node/node_internal.h"
+#include "notify/znodes.h"
 
 _Static_assert(NOTIFY_SOURCES == 1 + MAP_REPLICAS_MAX, "the leader, and then each replica");
 
@@ -43,6 +44,7 @@ static struct notify_replica look_at_znodes(void *owner, uint32_t group)
     if (r.is_here && node->cluster.has_started_groups) {
         const struct router_group *g = &node->groups[group];
         r.applied = shard_coordinated_index(g->shard);
+        r.steps = shard_apply_steps(g->shard);
         r.is_inside = shard_is_coordinating_entry(g->shard);
         r.has_backlog =
             MAX(replica_commit_index(g->replica), replica_told_index(g->replica)) > r.applied;
@@ -117,6 +119,8 @@ void node_notify_create(struct node *node)
     slot_table_init(&node->znode_slots, 1);
     node->znode_slots.group_max = 1;
     options.is_for_znodes = true;
+    options.changes_bytes_max =
+        znode_changes_bytes_max(node->settings.zookeeper_max_buffer, LIMIT_CHANGES_BYTES);
     options.slots = &node->znode_slots;
     options.look = look_at_znodes;
     options.watch = watch_znodes;

@@ -255,12 +255,14 @@ void feeds_collect(struct notify *n)
 static void tick_here(struct notify *n, struct feed *f)
 {
     struct notify_replica r = n->options.look(n->options.owner, group_of(n, f));
-    bool is_following = r.applied != f->applied || (r.has_leader && !r.has_backlog);
+    bool is_following =
+        r.applied != f->applied || r.steps != f->steps || (r.has_leader && !r.has_backlog);
     if (r.applied == f->applied) {
         /* One that waits for a snapshot gets no entries, and would take the group for idle. */
         n->options.catch_up(n->options.owner, group_of(n, f));
     }
     f->applied = r.applied;
+    f->steps = r.steps;
     f->stalled_ticks = is_following ? 0 : f->stalled_ticks + 1;
     if (f->stalled_ticks < ticks_for(n, NOTIFY_STALL_TICKS, NOTIFY_STALL_TRIPS)) {
         return;

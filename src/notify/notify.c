@@ -238,6 +238,14 @@ void notify_flush(struct notify *n)
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
 
+static void init_changes(const struct notify *n, struct changes *c)
+{
+    changes_init(c);
+    if (n->options.changes_bytes_max != 0) {
+        c->records.size_max = n->options.changes_bytes_max;
+    }
+}
+
 struct notify *notify_create(const struct notify_options *options)
 {
     struct notify *n = mem_alloc_zero(sizeof *n + options->slots->group_max * sizeof n->feeds[0]);
@@ -246,14 +254,14 @@ struct notify *notify_create(const struct notify_options *options)
                  options->channels,
                  options->is_for_znodes ? &feeds_znodes_protocol : &feeds_protocol);
     tracking_init(&n->tracking, options->hash_seed);
-    changes_init(&n->queue);
+    init_changes(n, &n->queue);
     buf_init(&n->topic, BUF_UNBOUNDED);
     for (uint32_t group = 1; group <= options->slots->group_max; group++) {
         n->feeds[group - 1].is_here =
             group <= options->slots->group_count && options->look(options->owner, group).is_here;
-        changes_init(&n->feeds[group - 1].changes);
+        init_changes(n, &n->feeds[group - 1].changes);
         for (size_t i = 0; i < FEED_SOURCES; i++) {
-            changes_init(&n->feeds[group - 1].sources[i].held);
+            init_changes(n, &n->feeds[group - 1].sources[i].held);
         }
     }
     n->tick.cb = tick_due;

@@ -34,6 +34,7 @@ struct notify_replica {
     bool is_inside;     /* It has applied a part of the next entry. */
     bool awaits_commit; /* It follows, and has entries that it does not know to be committed. */
     uint64_t applied;
+    uint64_t steps; /* While this rises, a long entry is no stall. */
 };
 
 struct notify_options {
@@ -46,6 +47,7 @@ struct notify_options {
     const uint64_t *marks_max; /* `tracking-table-max-keys`, likewise; NULL or 0 for none */
     struct capacity capacity;
     const struct slot_table *slots;
+    size_t changes_bytes_max; /* If not 0, this replaces LIMIT_CHANGES_BYTES. */
     uint64_t hash_seed;
     struct notify_replica (*look)(void *owner, uint32_t group);
     /* From now on the replica here adds its changes to `out`. NULL ends that. */

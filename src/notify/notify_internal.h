@@ -52,6 +52,7 @@ struct feed {
     uint32_t stalled_ticks;
     /* These fields serve a group with a replica here. */
     bool is_watched;
+    uint64_t steps;             /* at the last tick */
     struct changes changes;     /* of this turn */
     uint64_t applied;           /* at the last tick */
     struct listener *listeners; /* other nodes, at [number - 1]; NULL until the first */

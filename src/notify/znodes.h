@@ -4,7 +4,11 @@
 #ifndef NOTIFY_ZNODES_H
 #define NOTIFY_ZNODES_H
 
+#include "base/limits.h"
 #include "notify/changes.h"
+
+/* A part of a multi may cause two changes, each with a path and an ACL. */
+#define ZNODE_CHANGES_PER_PACKET_BYTE 8u
 
 /* These numbers are on the wire. Those from 1 to 4 are ZooKeeper's types of events. */
 enum znode_change_type {
@@ -30,5 +34,12 @@ struct znode_change {
 void changes_add_znode(struct changes *c, uint64_t index, const struct znode_change *change);
 /* The result borrows from the record. Returns false if that is malformed. */
 MUST_CHECK bool znode_change_of(const struct key_change *record, struct znode_change *out_change);
+
+/* Returns how much the changes of one request may take while they wait, at least `usual_bytes`. */
+static inline size_t znode_changes_bytes_max(size_t packet_bytes_max, size_t usual_bytes)
+{
+    size_t bytes = MIN(ZNODE_CHANGES_PER_PACKET_BYTE * packet_bytes_max, LIMIT_ZNODE_EVENTS_BYTES);
+    return MAX(bytes, usual_bytes);
+}
 
 #endif

@@ -34,6 +34,7 @@ static void show_password(const struct command_admin *admin, struct buf *out);
 static void show_log_level(const struct command_admin *admin, struct buf *out);
 static void show_io_threads(const struct command_admin *admin, struct buf *out);
 static void show_order(const struct command_admin *admin, struct buf *out);
+static void show_max_buffer(const struct command_admin *admin, struct buf *out);
 
 #define HINT_ADDRESS "addresses are given at the start, see --listen"
 #define HINT_LIMIT "limits are part of the program"
@@ -144,6 +145,7 @@ const struct setting setting_table[] = {
     IMMUTABLE("enable-module-command", "no"),
     IMMUTABLE("enable-protected-configs", "no"),
     SHOWN("io-threads", SETTING_IMMUTABLE, show_io_threads),
+    SHOWN("zookeeper-max-buffer", SETTING_IMMUTABLE, show_max_buffer),
     IMMUTABLE("logfile", ""),
     IMMUTABLE("pidfile", ""),
     IMMUTABLE("replicaof", ""),
@@ -304,6 +306,11 @@ static void show_log_level(const struct command_admin *admin, struct buf *out)
 static void show_io_threads(const struct command_admin *admin, struct buf *out)
 {
     buf_printf(out, "%" PRIu32, admin->settings->io_threads + 1);
+}
+
+static void show_max_buffer(const struct command_admin *admin, struct buf *out)
+{
+    buf_printf(out, "%" PRIu32, admin->settings->zookeeper_max_buffer);
 }
 
 static void show_order(const struct command_admin *admin, struct buf *out)

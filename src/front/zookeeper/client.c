@@ -143,6 +143,7 @@ struct zk_client *zk_client_create(struct zk_port *port, struct connection *c)
     z->timer.cb = on_due;
     list_init(&z->requests);
     list_init(&z->newcomer_link);
+    list_init(&z->arrival.link);
     list_init(&z->renewal_link);
     buf_init(&z->auth_ids, BUF_UNBOUNDED);
     struct bytes host = address_host(bytes_of_text(c->session.client.peer));
@@ -176,6 +177,7 @@ void zk_client_closed(struct zk_client *z)
     env_timer_stop(z->port->server->env, &z->timer);
     env_timer_stop(z->port->server->env, &z->search.timer);
     list_remove(&z->renewal_link);
+    zk_end_arrival(z);
     zk_port_detach(z->port, z);
     zk_standing_end(z);
     zk_close_after_all(z);

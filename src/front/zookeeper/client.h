@@ -48,6 +48,13 @@ struct zk_sasl {
     struct digest nonce;
 };
 
+/* This is the state of a large packet, until it is taken. */
+struct zk_arrival {
+    struct list link; /* in zk_port.arriving */
+    struct env_timer timer;
+    bool is_given; /* The router has taken it out of the input. */
+};
+
 /* This is the state of logged_reads.c. */
 struct zk_logged_reads {
     uint32_t count;    /* among the requests */
@@ -93,6 +100,7 @@ struct zk_client {
     struct zk_sasl sasl;
     struct zk_close close;
     struct zk_access access;
+    struct zk_arrival arrival;
     struct watcher watcher;
     struct list requests; /* struct zk_request, in order of arrival */
     uint64_t zxid;        /* the newest that the client has been told */
@@ -124,6 +132,7 @@ struct zk_request {
     int32_t xid;
     int32_t error; /* of such an answer */
     bool is_done;
+    bool is_large;
     struct bytes args[2];
     size_t kept_bytes;
     uint8_t kept[]; /* the order, if it may be a rider or be sent again */
@@ -216,7 +225,7 @@ void zk_dump_destroy(struct zk_dump *d);
 uint64_t zk_dump_memory(const struct zk_dump *d);
 
 /* traffic.c */
-void zk_count_received(struct zk_client *z, struct bytes packet, bool is_handshake);
+void zk_count_received(struct zk_client *z, size_t bytes, int32_t xid, int32_t opcode);
 void zk_count_sent(struct zk_client *z, size_t bytes);
 void zk_count_answer(const struct zk_request *r, uint64_t now_us);
 
@@ -239,6 +248,17 @@ bool zk_refuse_tls(struct zk_client *z, struct bytes input);
 bool zk_take_next(struct zk_client *z);
 /* Returns false if the next packet has to wait for the cluster, or the connection is closed. */
 bool zk_await_cluster(struct zk_client *z);
+
+/* large.c */
+/* Returns false if a packet of this size has to wait, or ends the connection. */
+bool zk_admit_size(struct zk_client *z, size_t size);
+/* Call this when the input's front has only a part of a packet of this size. */
+void zk_await_rest(struct zk_client *z, size_t size);
+void zk_end_arrival(struct zk_client *z);
+/* Moves the input's first packet, which has the order's body, to `out`, and encodes it there. */
+struct bytes zk_encode_in_input(struct zk_client *z, const struct zk_order *order, struct buf *out);
+/* Moves the request's reply, in which the body lies, to the output. */
+void zk_output_in_place(struct zk_request *r, struct bytes head, struct bytes body);
 
 /* logged_reads.c */
 /* Returns true if no further request may begin until all are answered. */

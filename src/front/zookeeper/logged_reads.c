@@ -70,6 +70,10 @@ static bool may_be_slow(const struct zk_order *read)
 static bool should_log(struct zk_client *z, const struct zk_order *read)
 {
     const struct session *session = &z->connection->session;
+    /* Outside the log, a read must gather all its rows in one step to see one state (STEP-3). */
+    if (read->body.size > LIMIT_ZNODE_REQUEST_BYTES) {
+        return true;
+    }
     if (session->server->level < LEVEL_PIPELINES || !is_near_write(z)) {
         return false;
     }

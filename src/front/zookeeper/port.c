@@ -1,5 +1,7 @@
 #include "front/zookeeper/port.h"
 
+#include <inttypes.h>
+
 #include "base/mem.h"
 #include "base/units.h"
 #include "front/zookeeper/client.h"
@@ -88,6 +90,19 @@ void zk_port_log(struct zk_port *port,
             peer);
 }
 
+/* A buffer may have twice its contents, and other clients need the other half of the budget. */
+static void check_budget(const struct server *server, uint64_t packet_bytes_max)
+{
+    uint64_t wanted = 4 * packet_bytes_max;
+    if (packet_bytes_max > LIMIT_ZNODE_REQUEST_BYTES && server->options.buffer_memory < wanted) {
+        env_log(server->env,
+                ENV_LEVEL_WARNING,
+                "the longest packets of --zookeeper-max-buffer may not fit; give each node "
+                "--buffer-memory %" PRIu64 "mb",
+                (wanted + MIB - 1) / MIB);
+    }
+}
+
 struct zk_port *zk_port_create(struct server *server, const struct zk_port_options *options)
 {
     if (options->listen == NULL && options->listen_tls == NULL) {
@@ -103,9 +118,13 @@ struct zk_port *zk_port_create(struct server *server, const struct zk_port_optio
     port->is_plain_closed = options->is_plain_closed;
     port->ensemble = options->ensemble;
     list_init(&port->newcomers);
+    port->packet_bytes_max = options->packet_bytes_max;
+    list_init(&port->arriving);
+    check_budget(server, port->packet_bytes_max);
     port->watches = watches_create(&(struct watches_options){
         .feed = options->feed,
         .hash_seed = env_random(server->env),
+        .packet_bytes_max = options->packet_bytes_max,
         .session_changed = on_session_changed,
         .owner = port,
     });

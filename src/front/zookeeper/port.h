@@ -25,6 +25,7 @@ struct zk_port_options {
     struct zk_ensemble *ensemble;
     bool is_plain_closed;        /* --port 0 has closed an address that was given. */
     struct zk_timeouts timeouts; /* zeroed for the default */
+    uint32_t packet_bytes_max;
 };
 
 /* One call at a time renews the leases of all sessions that need it. */
@@ -66,6 +67,9 @@ struct zk_port {
     const char *user;
     struct zk_timeouts timeouts;
     struct omap attached; /* struct zk_client, by the id of its session */
+    uint32_t packet_bytes_max;
+    struct list arriving;  /* struct zk_client with a part of a large packet, oldest first */
+    uint32_t large_routed; /* large requests that the router has */
     struct zk_renewals renewals;
     struct list reports; /* see reports.c */
     struct buf scratch;

@@ -49,15 +49,21 @@ static void finish(struct zk_request *r)
 
 /* ---- replies --------------------------------------------------------------------------------- */
 
-static void write_reply(struct zk_client *z, int32_t xid, const struct watcher_reply *reply)
+static void write_reply(struct zk_client *z,
+                        struct zk_request *r,
+                        const struct watcher_reply *reply)
 {
     uint8_t head[HEAD_BYTES];
     put_u32_be(head, (uint32_t)(HEAD_BYTES - sizeof(int32_t) + reply->body.size));
-    put_u32_be(head + 4, (uint32_t)xid);
+    put_u32_be(head + 4, (uint32_t)r->xid);
     put_u64_be(head + 8, reply->zxid);
     put_u32_be(head + 16, (uint32_t)reply->error);
-    output_append(&z->connection->output, bytes_of(head, sizeof head));
-    output_append(&z->connection->output, reply->body);
+    if (reply->body.size > LIMIT_ZNODE_REQUEST_BYTES) {
+        zk_output_in_place(r, bytes_of(head, sizeof head), reply->body);
+    } else {
+        output_append(&z->connection->output, bytes_of(head, sizeof head));
+        output_append(&z->connection->output, reply->body);
+    }
     z->port->server->stats->zookeeper_sent++;
     zk_count_sent(z, HEAD_BYTES + reply->body.size);
     z->has_reply = true;
@@ -170,12 +176,12 @@ static bool repeat_when_idle(struct zk_client *z)
 }
 
 /* Returns false if the reply has to wait for the events that come before it, or is void. */
-static bool deliver(struct zk_client *z, const struct zk_request *r)
+static bool deliver(struct zk_client *z, struct zk_request *r)
 {
     struct watcher_reply reply = {z->zxid, r->error, buf_bytes(&r->reply)};
     struct zk_answer answer;
     if (r->verb == 0) {
-        write_reply(z, r->xid, &reply);
+        write_reply(z, r, &reply);
         return true;
     }
     if (r->verb == ZK_VERB_LOGGED_READ && (z->logged.must_repeat || may_repeat(r))) {
@@ -210,7 +216,7 @@ static bool deliver(struct zk_client *z, const struct zk_request *r)
     bool is_numbered = r->verb == ZK_VERB_WRITE || r->verb == ZK_VERB_LOGGED_READ;
     z->writes_done += is_numbered && answer.verdict == ZK_VERDICT_DONE ? 1 : 0;
     z->phase = r->verb == ZK_VERB_CLOSE ? ZK_PHASE_DETACHED : z->phase;
-    write_reply(z, r->xid, &reply);
+    write_reply(z, r, &reply);
     return true;
 }
 
@@ -256,6 +262,7 @@ static void on_routed(struct router_request *route)
         route->answered_us != 0 ? route->answered_us : env_now_us(session->server->env);
     zk_count_answer(r, now_us);
     z->routed--;
+    z->port->large_routed -= r->is_large ? 1 : 0;
     finish(r);
     if (z->logged.must_repeat) {
         discard_reply(r);
@@ -270,15 +277,22 @@ void zk_route(struct zk_request *r, const struct zk_order *order)
     struct session *session = &z->connection->session;
     struct buf *encoded = &z->port->scratch;
     const struct command *command = zk_carrier(order);
-    zk_order_append(encoded, order);
     bool keeps = r->kept_bytes > 0;
-    ensure(!keeps || r->kept_bytes == encoded->size);
+    r->is_large = order->body.size > LIMIT_ZNODE_REQUEST_BYTES;
+    bool gives = r->is_large && !keeps;
     r->args[0] = bytes_of_text(command->name);
-    r->args[1] = keeps ? bytes_copy(r->kept, buf_bytes(encoded)) : buf_bytes(encoded);
+    if (gives) {
+        r->args[1] = zk_encode_in_input(z, order, encoded);
+    } else {
+        zk_order_append(encoded, order);
+        ensure(!keeps || r->kept_bytes == encoded->size);
+        r->args[1] = keeps ? bytes_copy(r->kept, buf_bytes(encoded)) : buf_bytes(encoded);
+    }
     r->verb = order->verb;
     r->is_done = false;
     z->logged.count += order->verb == ZK_VERB_LOGGED_READ ? 1 : 0;
     z->routed++;
+    z->port->large_routed += r->is_large ? 1 : 0;
     z->port->outstanding += z->word == NULL ? 1 : 0;
     r->route = (struct router_request){
         .command = command,
@@ -288,6 +302,7 @@ void zk_route(struct zk_request *r, const struct zk_order *order)
         .resp = 2,
         .pipeline = &session->pipeline,
         .reply = &r->reply,
+        .memory = gives ? encoded : NULL,
         .arrived_us = session->taken_us,
         .done = on_routed,
     };

@@ -176,12 +176,6 @@ static bool take_request(struct zk_client *z, struct bytes bytes)
     }
 }
 
-static size_t packet_bytes_max(const struct zk_client *z)
-{
-    bool is_known = z->id != 0 && !session_is_stranger(&z->connection->session);
-    return is_known ? LIMIT_ZNODE_REQUEST_BYTES : LIMIT_STRANGER_BYTES;
-}
-
 bool zk_take_next(struct zk_client *z)
 {
     struct connection *c = z->connection;
@@ -199,24 +193,27 @@ bool zk_take_next(struct zk_client *z)
     }
     struct decoder d = decoder_of(input_front(&c->input));
     size_t size = (uint32_t)jute_i32(&d);
-    if (!d.has_failed && size > packet_bytes_max(z)) {
-        if (z->phase == ZK_PHASE_NEW && zk_refuse_tls(z, input_front(&c->input))) {
-            return false;
-        }
-        return refuse_input(z, "a packet is too long, or of another protocol");
+    if (!d.has_failed && !zk_admit_size(z, size)) {
+        return false;
     }
     if (d.has_failed || d.rest.size < size) {
-        (void)input_refill(&c->input);
+        zk_await_rest(z, size);
         return false;
     }
     struct bytes packet = bytes_of(d.rest.data, size);
     bool is_handshake = z->phase == ZK_PHASE_NEW;
+    /* A large packet is gone once it is taken. */
+    int32_t xid = is_handshake ? 0 : jute_i32(&d);
+    int32_t opcode = is_handshake ? ZK_OPCODE_OF_HANDSHAKE : jute_i32(&d);
     if (!(is_handshake ? zk_handshake_begin(z, packet) : take_request(z, packet))) {
         return false;
     }
-    zk_count_received(z, packet, is_handshake);
     z->access.has_spoken = !is_handshake;
+    zk_count_received(z, size, xid, opcode);
     z->heard_us = c->session.taken_us;
-    input_take(&c->input, LENGTH_BYTES + size);
+    input_take(&c->input, z->arrival.is_given ? 0 : LENGTH_BYTES + size);
+    if (size > LIMIT_ZNODE_REQUEST_BYTES) {
+        zk_end_arrival(z);
+    }
     return true;
 }

@@ -46,15 +46,13 @@ void zk_traffic_decode(struct decoder *d, struct zk_traffic *out)
     extremes_decode(d, &out->reply_bytes);
 }
 
-void zk_count_received(struct zk_client *z, struct bytes packet, bool is_handshake)
+void zk_count_received(struct zk_client *z, size_t bytes, int32_t xid, int32_t opcode)
 {
-    struct decoder d = decoder_of(packet);
-    int32_t xid = is_handshake ? 0 : jute_i32(&d);
-    z->port->traffic.counts[ZK_COUNT_HANDSHAKES] += is_handshake ? 1 : 0;
+    z->port->traffic.counts[ZK_COUNT_HANDSHAKES] += opcode == ZK_OPCODE_OF_HANDSHAKE ? 1 : 0;
     z->port->traffic.counts[ZK_COUNT_RECEIVED]++;
-    z->port->traffic.counts[ZK_COUNT_RECEIVED_BYTES] += sizeof(int32_t) + packet.size;
+    z->port->traffic.counts[ZK_COUNT_RECEIVED_BYTES] += sizeof(int32_t) + bytes;
     z->traffic.received++;
-    z->traffic.opcode = is_handshake ? ZK_OPCODE_OF_HANDSHAKE : jute_i32(&d);
+    z->traffic.opcode = opcode;
     if (xid >= 0) {
         z->traffic.xid = xid;
     }

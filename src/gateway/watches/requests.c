@@ -166,6 +166,8 @@ bool watcher_request(struct watcher *w, int32_t opcode, struct bytes body)
     w->begun++;
     if (s.d.has_failed) {
         add_request(w, opcode, 0)->error = ZK_MARSHALLING_ERROR;
+    } else if (s.count > LIMIT_ZNODE_PARTS) {
+        add_request(w, opcode, 0)->error = ZK_BAD_ARGUMENTS;
     } else if (s.count > 0) {
         bind_paths(w, opcode, body, s.count);
     }

@@ -97,7 +97,9 @@ static uint64_t held_bytes(const struct watch_event *e)
 static void hold(struct watch_binding *m, struct watch_event *e)
 {
     struct watcher *w = m->watcher;
-    if (w->held_bytes + held_bytes(e) > LIMIT_HELD_EVENTS_BYTES) {
+    size_t most =
+        znode_changes_bytes_max(w->watches->options.packet_bytes_max, LIMIT_HELD_EVENTS_BYTES);
+    if (w->held_bytes + held_bytes(e) > most) {
         watcher_lose(w);
         return;
     }

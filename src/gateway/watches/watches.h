@@ -48,6 +48,7 @@ struct watcher {
 struct watches_options {
     struct notify *feed; /* follows the tree; see notify_read */
     uint64_t hash_seed;
+    uint32_t packet_bytes_max; /* The room for held events follows this. */
     /* Says that a session has got this version, or 0 if it has ended. The news may be old. */
     void (*session_changed)(void *owner, uint64_t session, uint64_t version);
     void *owner;

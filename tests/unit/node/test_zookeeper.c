@@ -140,6 +140,92 @@ TEST(a_watcher_that_reads_nothing_is_evicted_before_others_wait)
     stop(w);
 }
 
+/* Raises the limit, and returns a setData with so much data. */
+static struct buf large_packet(struct world *w, uint32_t size)
+{
+    struct buf out = buf_empty(BUF_UNBOUNDED);
+    w->node->front.zookeeper->packet_bytes_max = 2 * size;
+    w->node->server.options.buffer_memory = (uint64_t)8 * size;
+    append_request(&out, ZK_SET_DATA, BYTES(PATH));
+    jute_put_i32(&out, (int32_t)size);
+    memset(encoder_append(&out, size).at, 'x', size);
+    jute_put_i32(&out, ZK_ANY_VERSION);
+    jute_end_packet(&out, sizeof(int32_t));
+    return out;
+}
+
+TEST(a_packet_keeps_its_session_for_as_long_as_it_goes_on_arriving)
+{
+    struct world *w = start();
+    struct buf packet = large_packet(w, MIB);
+    for (size_t i = 0; i < 4; i++) {
+        say(&owner, bytes_of(packet.data + i * KIB, KIB));
+        pass(w, TIMEOUT_MS / 2);
+        CHECK(owner.conn != NULL);
+    }
+    pass(w, TIMEOUT_MS / 2 + 1200);
+    caller_open(&other, w, TIMEOUT_MS);
+    CHECK_EQ(ASK(&other, ZK_EXISTS, PATH "\0"), ZK_NO_NODE);
+    buf_deinit(&packet);
+    stop(w);
+}
+
+TEST(large_packets_take_turns_where_their_halves_would_fill_the_budget)
+{
+    struct world *w = start();
+    struct buf packet = large_packet(w, MIB);
+    struct caller callers[12];
+    w->net.piece_bytes = 64 * KIB;
+    w->net.socket_bytes = 2 * MIB;
+    for (size_t i = 0; i < COUNT_OF(callers); i++) {
+        caller_open(&callers[i], w, TIMEOUT_MS);
+        say(&callers[i], bytes_of(packet.data, packet.size - 64 * KIB));
+    }
+    pass(w, 3000);
+    CHECK_EQ(ASK(&owner, ZK_EXISTS, PATH "\0"), ZK_OK);
+    for (size_t i = 0; i < COUNT_OF(callers); i++) {
+        CHECK(callers[i].conn != NULL);
+        say(&callers[i], bytes_from(buf_bytes(&packet), packet.size - 64 * KIB));
+    }
+    pass(w, 3000);
+    for (size_t i = 0; i < COUNT_OF(callers); i++) {
+        CHECK(callers[i].got.size > ERROR_BYTES);
+        caller_leave(&callers[i]);
+    }
+    caller_open(&other, w, TIMEOUT_MS);
+    buf_deinit(&packet);
+    stop(w);
+}
+
+TEST(a_large_packet_needs_a_login)
+{
+    struct world *w = world_start("p");
+    struct buf packet = large_packet(w, 2 * MIB);
+    caller_open(&owner, w, TIMEOUT_MS);
+    caller_open(&other, w, TIMEOUT_MS);
+    say(&other, bytes_of(packet.data, KIB));
+    CHECK(other.conn == NULL);
+    CHECK_EQ(ASK(&owner, ZK_AUTH, LOGIN), ZK_OK);
+    say(&owner, buf_bytes(&packet));
+    pass(w, 100);
+    CHECK_EQ(owner.got.size, ERROR_BYTES);
+    buf_deinit(&packet);
+    stop(w);
+}
+
+TEST(a_large_packet_needs_its_level)
+{
+    struct world *w = world_start_at(NULL, LEVEL_LARGE_ZNODES - 1);
+    struct buf packet = large_packet(w, MIB);
+    caller_open(&owner, w, TIMEOUT_MS);
+    caller_open(&other, w, TIMEOUT_MS);
+    say(&other, bytes_of(packet.data, KIB));
+    CHECK(other.conn == NULL);
+    CHECK_EQ(ASK(&owner, ZK_CREATE, EPHEMERAL), ZK_OK);
+    buf_deinit(&packet);
+    stop(w);
+}
+
 TEST(a_full_disk_refuses_writes_and_keeps_the_connection)
 {
     struct world *w = start();

@@ -60,7 +60,7 @@ static inline enum status open_engine(void *ctx,
 }
 
 /* The password may be NULL. */
-static inline struct world *world_start(const char *password)
+static inline struct world *world_start_at(const char *password, unsigned level)
 {
     static const char *const listen[] = {WORLD_ADDRESS, NULL};
     const struct node_options options = {
@@ -75,6 +75,7 @@ static inline struct world *world_start(const char *password)
         .config.cache_memory = 8 * MIB,
         .requirepass = password,
         .password_cost = 1,
+        .levels_unknown = LEVEL_NEWEST - level,
     };
     struct error error;
     struct world *w = mem_alloc_zero(sizeof *w);
@@ -92,6 +93,11 @@ static inline struct world *world_start(const char *password)
         pass(w, WORLD_STEP_MS);
     }
     return w;
+}
+
+static inline struct world *world_start(const char *password)
+{
+    return world_start_at(password, LEVEL_NEWEST);
 }
 
 /* All callers have left, and must have left nothing behind. */

@@ -105,6 +105,21 @@ TEST(a_replica_that_does_not_follow_is_a_gap)
     }
 }
 
+TEST(a_long_entry_is_no_gap)
+{
+    struct world *w = world_start();
+    struct user near;
+    track(w, &near, &w->near, 0);
+    w->near.replica.has_backlog = true;
+    for (unsigned i = 0; i < 2 * NOTIFY_STALL_TICKS; i++) {
+        w->near.replica.steps++;
+        pass_ticks(w, 1);
+    }
+    check_got(&near, "");
+    leave(&near);
+    world_stop(w);
+}
+
 TEST(a_replica_that_leaves_is_a_gap_for_all_who_listen_to_it)
 {
     struct world *w = world_start();

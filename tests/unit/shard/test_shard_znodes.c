@@ -529,7 +529,7 @@ TEST(a_deposed_leader_refuses_a_delayed_contender)
     end();
 }
 
-/* ---- large requests (ZK-27) ------------------------------------------------------------------ */
+/* ---- large requests (ZK-29) ------------------------------------------------------------------ */
 
 TEST(a_large_request_raises_the_level_and_its_pages_are_counted)
 {
