@@ -21,6 +21,7 @@ migrate_lib = static_library(
         'uncertain.c',
         'zookeeper/copy.c',
         'zookeeper/sasl.c',
+        'zookeeper/size_limit.c',
         'zookeeper/walk.c',
     ),
     include_directories: root_inc,

@@ -13,6 +13,7 @@
 #include "client/window.h"
 #include "format/loading.h"
 #include "format/zk_message.h"
+#include "migrate/zookeeper/size_limit.h"
 #include "znode/acl.h"
 #include "znode/edit.h"
 #include "znode/import.h"
@@ -30,6 +31,7 @@ struct copy {
     const struct import_options *options;
     struct client_link *link;
     struct walker walker;
+    struct size_limit limit;
     struct znode_step step; /* Its kind is 0 in the first walk. */
     struct bytes top;
     bool is_subtree;
@@ -116,6 +118,12 @@ static enum status ask(struct client_link *l, const struct znode_step *step)
     }
     buf_deinit(&encoded);
     return s == STATUS_OK && !has_worked ? STATUS_NOT_FOUND : s;
+}
+
+static enum status learn_limit(void *context)
+{
+    struct copy *c = context;
+    return size_limit_learn(&c->limit, c->link);
 }
 
 static enum status refuse_change(struct copy *c, struct bytes path)
@@ -242,8 +250,8 @@ static const char *obstacle_of(struct copy *c, const struct walked *node)
     if (!znode_path_is_valid(node->path)) {
         return "has a path that is too long or too deep";
     }
-    if (node->data.size > LIMIT_ZNODE_REQUEST_BYTES) {
-        return "has 1 MiB of data or more";
+    if (node->data.size > c->limit.bytes) {
+        return size_limit_explain(&c->limit, node->data.size);
     }
     if (is_masked(node->acl)) {
         return "hides the digests of its ACL; give ZooKeeper's superuser as --source-user";
@@ -502,6 +510,7 @@ enum status import_znodes(const struct import_options *o, struct walk_source *so
     buf_init(&c.batch, BUF_UNBOUNDED);
     buf_init(&c.scratch, BUF_UNBOUNDED);
     enum status s = c.link->connect(c.link);
+    s = s == STATUS_OK ? persist(c.link, learn_limit, &c) : s;
     s = s == STATUS_OK ? walker_connect(&c.walker) : s;
     s = s == STATUS_OK ? survey(&c) : s;
     s = s == STATUS_OK && c.needs_sasl ? persist(c.link, check_sasl_level, c.link) : s;
