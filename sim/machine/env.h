@@ -108,6 +108,7 @@ struct sim_env_options {
     bool has_small_steps; /* Each start picks how soon the node's commands pause. */
     bool has_large_values;
     bool has_zookeeper;
+    bool has_large_znodes; /* Each start has another limit for packets. */
     bool has_cluster_port;
     bool has_sentinel;
     int64_t wall_offset_ms;

@@ -66,6 +66,8 @@ struct node_options sim_env_node_options(struct sim_env *e)
         .store_write_back_bytes = o->store_write_back_bytes,
         .config.cache_memory = o->cache_memory,
         .config.buffer_memory = o->buffer_memory,
+        .config.zookeeper_packet_bytes_max =
+            o->has_large_znodes ? (e->index + e->boot) % 4 * 4 * MIB : 0,
         .trailing_bytes = o->trailing_bytes,
         .payload_bytes = o->payload_bytes,
         .missed_bytes = o->missed_bytes,

@@ -86,6 +86,17 @@ static void pick_cache(struct sim_env_options *o, struct prng *p)
     }
 }
 
+/* Megabytes are costly, so few runs have them. Some nodes refuse them, by closing connections. */
+static void pick_large(struct plan *plan)
+{
+    if (plan->znodes.has_pages && !plan->znodes.is_spared && !plan->workload.has_full_disks &&
+        plan->env.buffer_memory == 0 && plan->env.groups == 1) {
+        plan->env.has_large_znodes = true;
+        plan->znodes.large_writes = 3;
+        plan->network.tiny_chunk_per_mille = plan->network.slow_write_per_mille = 0;
+    }
+}
+
 void plan_pick_znodes(struct plan *plan, struct prng *p)
 {
     struct sim_env_options *o = &plan->env;
@@ -117,4 +128,5 @@ void plan_pick_znodes(struct plan *plan, struct prng *p)
     plan->znodes.has_users =
         plan->znodes.has_flushes && !plan->znodes.is_spared && prng_chance(p, 700);
     plan->znodes.loses_users = plan->znodes.has_users && prng_chance(p, 750);
+    pick_large(plan);
 }

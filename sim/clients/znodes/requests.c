@@ -61,8 +61,22 @@ static const struct model_node *put_path(struct zk_author *a, struct buf *out)
     return model_tree_find(a->tree, bytes_of(out->data + text, out->size - text), INT64_MAX);
 }
 
+/* Most of its pages are empty, so that it fits the simulator's small disks and slow snapshots. */
+static void put_large_data(struct zk_author *a, struct buf *out)
+{
+    size_t size = prng_between(&a->prng, MIB + 1, MIB + 32 * KIB);
+    jute_put_i32(out, (int32_t)size);
+    uint8_t *data = memset(encoder_append(out, size).at, 0, size);
+    data[0] = data[prng_below(&a->prng, size)] = data[size - 1] = (uint8_t)prng_next(&a->prng);
+}
+
 static void put_data(struct zk_author *a, struct buf *out)
 {
+    if (a->large_left > 0 && prng_chance(&a->prng, 100)) {
+        a->large_left--;
+        put_large_data(a, out);
+        return;
+    }
     /* Half of the long values are too long for a logged read. */
     uint64_t most = prng_chance(&a->prng, 950) ? 12 : a->has_pages ? 32 * KIB : 2 * KIB;
     int32_t size = (int32_t)prng_below(&a->prng, most) - 1;

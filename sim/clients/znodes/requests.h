@@ -11,7 +11,8 @@
 struct zk_author {
     struct prng prng;
     const struct model_tree *tree;
-    bool has_pages; /* Some names and data are so long that rows get pages. */
+    bool has_pages;      /* Some names and data are so long that rows get pages. */
+    unsigned large_left; /* So often it may still write more than the default limit allows. */
 };
 
 /* These append a request from its opcode on. */

@@ -146,6 +146,7 @@ void znodes_init(struct znodes *z,
         c->author.prng = world_prng(workload->world, purpose++);
         c->author.tree = &z->history.tree;
         c->author.has_pages = options->has_pages;
+        c->author.large_left = options->large_writes;
         c->node = (unsigned)prng_below(&z->prng, workload->network->machine_count);
         c->current = c->conns;
         for (unsigned i = 0; i < 2; i++) {

@@ -17,6 +17,7 @@
 struct znodes_options {
     unsigned clients; /* 0 turns all of this off. */
     uint32_t timeout_s;
+    unsigned large_writes; /* of each client */
     uint64_t think_us_max;
     bool has_pages;
     bool has_imports;
