@@ -34,7 +34,7 @@ static void take_head(struct zk_close *close)
 
 static void search(struct zk_close *close, struct bytes bytes)
 {
-    while (!close->has_arrived && close->skip_bytes < bytes.size) {
+    while (!close->has_arrived && bytes.size > 0 && close->skip_bytes < bytes.size) {
         close->head[close->head_bytes++] = bytes.data[close->skip_bytes];
         bytes = bytes_from(bytes, close->skip_bytes + 1);
         close->skip_bytes = 0;

@@ -463,7 +463,7 @@ TEST(a_session_runs_out_when_its_user_is_deleted_or_off)
     static const char *const changes[] = {
         "ACL DELUSER app",
         "ACL SETUSER app off",
-        "ACL DELUSER app\r\n" APP_RULES,
+        ("ACL DELUSER app\r\n" APP_RULES),
     };
     for (unsigned i = 0; i < 4 * COUNT_OF(changes); i++) {
         struct world *w = start_with_user(i % 2 == 0 ? "p" : NULL);
