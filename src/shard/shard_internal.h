@@ -214,6 +214,14 @@ static inline bool shard_fits_range(const struct shard *s, const struct shard_co
            command_has_trait(c->command, TRAIT_ANY_RANGE);
 }
 
+/* No renewal runs without the users, so the metadata and the tree do not queue behind cold keys. */
+static inline enum store_priority shard_read_priority(const struct shard *s,
+                                                      const struct shard_request *r)
+{
+    return s->options.group == 0 || r->read.coordinates ? STORE_PRIORITY_URGENT
+                                                        : STORE_PRIORITY_READ;
+}
+
 /* Scales an amount of work to the size of this node's steps, which tests make small. */
 static inline uint64_t shard_work(const struct shard *s, uint64_t work)
 {

@@ -47,13 +47,15 @@
  */
 #define STORE_READS_MAX 32u
 #define STORE_AHEAD_MAX 16u
+#define STORE_URGENT_MAX 8u
 /* A long fetch is read in pieces of this many keys and rejoins the queue after each piece. */
 #define STORE_READ_KEYS_MAX 64u
 
 enum store_priority {
-    STORE_PRIORITY_READ,  /* Fetches for readers queue in FIFO order. */
-    STORE_PRIORITY_AHEAD, /* Prefetches for entries have their own FIFO queue. */
-    STORE_PRIORITY_APPLY, /* An entry is waiting for the rows, so the fetch does not queue. */
+    STORE_PRIORITY_READ,   /* Fetches for readers queue in FIFO order. */
+    STORE_PRIORITY_AHEAD,  /* Prefetches for entries have their own FIFO queue. */
+    STORE_PRIORITY_URGENT, /* Reads that leases depend on have one too, and the workers of apply. */
+    STORE_PRIORITY_APPLY,  /* An entry is waiting for the rows, so the fetch does not queue. */
     STORE_PRIORITY_COUNT,
 };
 
@@ -125,6 +127,7 @@ struct store {
     struct list fetches;                      /* struct store_fetch that workers have begun */
     struct list queues[STORE_PRIORITY_COUNT]; /* struct store_fetch waiting to be submitted */
     uint32_t running[STORE_PRIORITY_COUNT];   /* fetches submitted to workers */
+    bool has_stopped_fetching;
     struct list snapshots;
     struct env_work write_back_work;
     struct env_work sync_work;
@@ -332,6 +335,8 @@ uint64_t store_waiting_bytes(const struct store *s);
 uint64_t store_waiting_rows(const struct store *s);
 /* Says that these rows, which have just been put, count as one value for the two calls above. */
 void store_count_as_one(struct store *s, uint64_t rows, uint64_t bytes);
+/* Gives up all fetches that no worker has, now and later. Their done() is never called. */
+void store_stop_fetching(struct store *s);
 /* Returns true while any job of the store is running. */
 bool store_is_busy(const struct store *s);
 /* Returns the bytes used by the write buffer and the row cache. */

@@ -173,6 +173,7 @@ static bool keep_seen(struct store_fetch *f)
 static const uint32_t running_max[STORE_PRIORITY_COUNT] = {
     [STORE_PRIORITY_READ] = STORE_READS_MAX,
     [STORE_PRIORITY_AHEAD] = STORE_AHEAD_MAX,
+    [STORE_PRIORITY_URGENT] = STORE_URGENT_MAX,
     [STORE_PRIORITY_APPLY] = UINT32_MAX,
 };
 
@@ -204,8 +205,19 @@ static void submit(struct store_fetch *f)
 static void start_queued(struct store *s, enum store_priority priority)
 {
     struct list *queue = &s->queues[priority];
+    while (s->has_stopped_fetching && list_take_first(queue) != NULL) {
+        s->jobs--;
+    }
     while (s->running[priority] < running_max[priority] && !list_is_empty(queue)) {
         submit(container_of(list_take_first(queue), struct store_fetch, queued));
+    }
+}
+
+void store_stop_fetching(struct store *s)
+{
+    s->has_stopped_fetching = true;
+    for (unsigned i = 0; i < STORE_PRIORITY_COUNT; i++) {
+        start_queued(s, (enum store_priority)i);
     }
 }
 

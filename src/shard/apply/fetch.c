@@ -379,6 +379,7 @@ void shard_fetch_read(struct shard *s, struct shard_request *r, const struct vie
     }
     r->read.has_missed = true;
     r->read.fetch = f;
+    f->fetch.priority = shard_read_priority(s, r);
     if (!f->fetch.is_seek) {
         s->early_reads = SHARD_AHEAD_COMMANDS;
     }

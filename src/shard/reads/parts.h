@@ -7,6 +7,8 @@
 /* At most this many reads, and this many rehearsals, run as tasks (reads/readers.c). */
 #define SHARD_READERS_MAX 128u
 #define SHARD_REHEARSALS_MAX 64u
+/* So many more may read the tree. */
+#define SHARD_READERS_SPARE 16u
 /* The hash table that maps order tokens to read lines has this many buckets. */
 #define SHARD_READ_BUCKETS 256u
 
@@ -72,7 +74,7 @@ struct freshness {
     uint64_t clock_offset_ms; /* the leader's clock less the monotonic one, modulo 2^64 */
 };
 
-/* Invariant: shard.holding_readers <= read_count <= SHARD_READERS_MAX (reads/readers.c). */
+/* Invariant: shard.holding_readers <= read_count, which is within its limits (reads/readers.c). */
 struct readers {
     struct list running; /* struct reader, oldest first: reads and rehearsals */
     uint32_t read_count;

@@ -67,7 +67,7 @@ void shard_forget_reader(struct shard_request *r)
         s->readers->read_count--;
         s->holding_readers -= r->read.was_outdated ? 1 : 0;
         ensure(s->holding_readers <= s->readers->read_count &&
-               s->readers->read_count < SHARD_READERS_MAX);
+               s->readers->read_count < SHARD_READERS_MAX + SHARD_READERS_SPARE);
         reader_destroy(r->read.reader);
         r->read.reader = NULL;
     }
@@ -196,14 +196,20 @@ static void run_read(struct task *t, const struct shard_command *c)
 
 bool shard_start_reader(struct shard *s, struct shard_request *r)
 {
-    if (s->readers->read_count >= SHARD_READERS_MAX) {
+    if (s->readers->read_count >=
+        SHARD_READERS_MAX + (r->read.coordinates ? SHARD_READERS_SPARE : 0)) {
         return false;
     }
     reached("shard: a read goes on in steps");
     s->stats->commands_paused++;
     s->readers->read_count++;
     s->holding_readers += r->read.was_outdated ? 1 : 0;
-    r->read.reader = reader_create(s, (struct task_options){.command = r->bytes, .run = run_read});
+    struct task_options options = {
+        .command = r->bytes,
+        .priority = shard_read_priority(s, r),
+        .run = run_read,
+    };
+    r->read.reader = reader_create(s, options);
     r->read.reader->request = r;
     r->read.reader->wall_ms = s->read_view.wall_ms;
     start(r->read.reader);
