@@ -68,6 +68,11 @@ uint64_t replica_known_commit(const struct replica *r)
     return is_here ? r->told_index : r->index_commit;
 }
 
+bool replica_lacks_entries(const struct replica *r)
+{
+    return r->leader_commit > r->entry_last;
+}
+
 uint64_t replica_told_index(const struct replica *r)
 {
     return r->told_index;

@@ -215,6 +215,7 @@ struct replica {
     uint64_t batch_fragment;      /* batch of the newest fragment */
     uint64_t batch_crowded;       /* last full batch that this group added to */
     uint64_t index_commit;
+    uint64_t leader_commit;      /* as in the last append; only a hint */
     uint64_t index_commit_noted; /* newest commit index recorded in the log */
     uint64_t index_applied;
     uint64_t index_config;       /* The engine knows the applied CHANGEs up to here. */

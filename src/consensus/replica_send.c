@@ -172,6 +172,11 @@ static bool awaits_straggler(struct replica *r, const struct engine_config *conf
     return straggler_rate > best_rate / 4 * 3;
 }
 
+bool replica_is_congested(const struct replica *r)
+{
+    return peers_are_congested(r->peers);
+}
+
 bool replica_has_spare_room(const struct replica *r, uint64_t bytes)
 {
     return !r->is_full && !replica_is_transferring(r) && (!r->is_held || bytes <= SMALL_BYTES) &&

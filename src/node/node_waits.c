@@ -90,7 +90,8 @@ void node_waits_flush(struct node *node)
     group_set_each(g, &node->held) {
         const struct replica *r = node->groups[g].replica;
         if (g != NODE_GROUP_METADATA && node->cluster.has_started_groups) {
-            waits_set_term(node->waits, g, replica_is_settled(r) ? replica_term(r) : 0);
+            bool leads = shard_leads_leases(node->groups[g].shard);
+            waits_set_term(node->waits, g, leads ? replica_term(r) : 0);
         }
     }
     waits_flush(node->waits);

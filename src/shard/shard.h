@@ -368,6 +368,8 @@ struct shard_available {
 struct shard_available shard_available(struct shard *s, struct bytes name);
 /* Returns true if a claim waits no more, or is about to be granted. This is only a hint. */
 bool shard_has_waited(const struct shard *s, uint64_t number);
+/* Returns true if this node leads, and has run all coordination commands that it has inherited. */
+bool shard_leads_leases(const struct shard *s);
 /* Counts the holders, waiters, delays and sessions. */
 uint64_t shard_lease_count(const struct shard *s);
 struct lock_counts shard_lock_counts(const struct shard *s);
@@ -462,6 +464,8 @@ bool shard_is_inside_entry(const struct shard *s);
 uint64_t shard_coordinated_index(const struct shard *s);
 /* Returns true if some such changes of the next entry may be known too. */
 bool shard_is_coordinating_entry(const struct shard *s);
+/* Returns true while apply lags so far that the runahead runs. */
+bool shard_runs_ahead(const struct shard *s);
 /* Returns a count that rises whenever applying makes progress, also within a long command. */
 uint64_t shard_apply_steps(const struct shard *s);
 /* Counts the pages of objects, the pages that wait for removal, and the chores of a replica. */

@@ -104,6 +104,7 @@ static bool is_blocked(struct shard *s, const struct shard_command *c)
         return false;
     }
     reached("shard: an entry meets a locked key");
+    ensure(!s->progress.is_repeat); /* The runahead has said that it runs (AHEAD-3). */
     return true;
 }
 

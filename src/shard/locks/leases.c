@@ -12,8 +12,14 @@
 
 /* The timer fires at least this often while there are leases, because stalls show in its delay. */
 #define TICK_US ((uint64_t)250 * MS_US)
-/* A longer delay of the timer, or a longer time without an applied entry, is a stall. */
+/* A shorter delay of the timer, or time without an applied entry, is ignored. */
 #define STALL_US ((uint64_t)50 * MS_US)
+/*
+ * A busy loop is late all the time, and those delays must not add up. Up to this length the longest
+ * of them is only a grace, which fades by this part of the time that passes.
+ */
+#define BUSY_US ((uint64_t)500 * MS_US)
+#define FADING_PART 4u
 /* At a distance, an entry waits for up to so many round trips although nothing stands still. */
 #define COMMIT_TRIPS 2u
 /* One tick looks at this many leases. */
@@ -33,7 +39,7 @@ struct ending {
 /* Returns for how long the loop has stood still since the timer was due. */
 static uint64_t loop_stall_us(const struct lease_watch *w, uint64_t now_us)
 {
-    return w->due_us != 0 && now_us > w->due_us + STALL_US ? now_us - w->due_us : 0;
+    return w->due_us != 0 && now_us > w->due_us + BUSY_US ? now_us - w->due_us : 0;
 }
 
 /*
@@ -131,9 +137,26 @@ static uint64_t apply_stall_us(struct shard *s, uint64_t now_us)
     bool is_stuck = (w->had_pending && applied == w->applied) || runahead_lock_wait_us(s) > TICK_US;
     w->stuck_us = is_stuck ? w->stuck_us + (now_us - w->ticked_us) : 0;
     w->applied = applied;
-    w->had_pending = replica_last_index(s->replica) > applied;
+    /* Large entries take long on full links, but renewals pass them. */
+    bool is_slow = replica_is_congested(s->replica) && replica_commit_index(s->replica) <= applied;
+    w->had_pending = replica_last_index(s->replica) > applied && !is_slow;
     uint64_t usual_us = STALL_US + env_patience_ms(s->env, 0, COMMIT_TRIPS) * MS_US;
     return w->stuck_us > usual_us ? now_us - w->ticked_us : 0;
+}
+
+static void update_grace(struct lease_watch *w, uint64_t now_us)
+{
+    w->grace_us -= MIN(w->grace_us, (now_us - w->ticked_us) / FADING_PART);
+    if (now_us > w->due_us + STALL_US && loop_stall_us(w, now_us) == 0) {
+        w->grace_us = MAX(w->grace_us, now_us - w->due_us + STALL_US);
+    }
+}
+
+/* Returns the time up to which leases are due. */
+static uint64_t due_clock_us(const struct shard *s)
+{
+    uint64_t clock_us = shard_lease_clock_us(s);
+    return clock_us - MIN(clock_us, s->leases->grace_us);
 }
 
 static void on_tick(struct shard *s)
@@ -148,9 +171,10 @@ static void on_tick(struct shard *s)
     bool waits = w->stuck_us > STALL_US || (late_us > 0 && !w->was_late);
     w->stood_us += MAX(stuck_us, late_us);
     w->was_late = late_us > 0;
+    update_grace(w, now_us);
     w->ticked_us = now_us;
     w->due_us = 0;
-    uint64_t clock_us = shard_lease_clock_us(s);
+    uint64_t clock_us = due_clock_us(s);
     if (waits) {
         reached("shard: the clock of the leases stands still");
     }
@@ -190,7 +214,7 @@ void shard_watch_leases(struct shard *s)
         return;
     }
     uint64_t now_us = env_now_us(s->env);
-    uint64_t clock_us = shard_lease_clock_us(s);
+    uint64_t clock_us = due_clock_us(s);
     uint64_t next_us = lock_table_next_due(shard_newest_locks(s));
     uint64_t least_us = w->stuck_us > STALL_US ? STALL_US : MS_US;
     uint64_t wait_us = next_us > clock_us + least_us ? next_us - clock_us : least_us;

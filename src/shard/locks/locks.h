@@ -39,8 +39,6 @@ uint64_t shard_lease_clock_us(const struct shard *s);
 void shard_lease_argument(struct buf *out,
                           struct lock_request request,
                           const struct lock_stub *stub);
-/* Returns true if this node leads, and has run all coordination commands that it has inherited. */
-bool shard_leads_leases(const struct shard *s);
 /* Starts the leases' time if this node has begun to lead, and sets the timer for the next one. */
 void shard_watch_leases(struct shard *s);
 /* Wakes the waiters that a LOCKFREE in this proposal is likely to grant (LOCK-20). */

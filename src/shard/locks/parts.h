@@ -10,6 +10,7 @@ struct lease_watch {
     struct list endings; /* the ENDs that wait in the lock queue */
     uint64_t inherited;  /* the last entry that this leader had when it was elected */
     uint64_t stood_us;   /* So long has the clock of the leases stood still. */
+    uint64_t grace_us;   /* Leases end so much later, because turns have lately been long. */
     uint64_t due_us;     /* when the timer should fire. Invariant: 0 unless it runs. */
     /* These describe the last tick. */
     uint64_t ticked_us;

@@ -33,6 +33,8 @@ static void note_vote(struct runahead *a, struct bytes argument)
     }
     (void)shard_each_work_key(a->shard, &work, note_fence, a);
     if ((shard_any_database(shard_work_databases(&work)) & 1u << DATABASE_ZNODES) != 0) {
+        bool is_sole = work.hold_ms > 0 && a->cut_index <= replica_applied(a->shard->replica);
+        a->cut = is_sole ? work.id : (struct txn_id){0};
         a->cut_index = a->at.index;
     }
 }
@@ -58,6 +60,9 @@ static void pass_data(struct runahead *a, const struct shard_command *c)
         for (; script_outcome_open(&argument, &o) == STATUS_OK; a->work += SKIP_WORK) {
             (void)client_sessions_judge(a->sessions, &o.request, o.watermark, &reply);
         }
+    } else if ((c->command->id == COMMAND_ID_TXNRELEASE || c->command->id == COMMAND_ID_TXNABORT) &&
+               txn_order_read(argument, &order) == STATUS_OK && txn_id_equal(&order.id, &a->cut)) {
+        a->cut_index = 0;
     } else if (c->command->id == COMMAND_ID_TXNCLOSE &&
                txn_order_read(argument, &order) == STATUS_OK &&
                order.id.node != c->head.request.node) {
@@ -110,6 +115,18 @@ static bool take_lock_table(struct runahead *a)
     return true;
 }
 
+/*
+ * No leader logs a write whose keys are locked at its place (HOLD-1). But those of three requests
+ * depend on the claims at that place, which the leader may not have known yet.
+ */
+static bool has_known_keys(const struct shard *s, const struct shard_command *c)
+{
+    struct lock_request r;
+    return c->command->argument != ARGUMENT_LOCKS ||
+           (lock_request_read(s->args.list[1], &r) == STATUS_OK && r.verb != LOCK_CLOSE &&
+            r.verb != LOCK_ABANDON && !(r.verb == LOCK_ACQUIRE && (r.flags & LOCK_IS_SHARED) != 0));
+}
+
 /* Any command may end a lock delay, and the records of a load change what its pass allows. */
 static bool may_run(struct runahead *a, const struct shard_command *c)
 {
@@ -119,7 +136,8 @@ static bool may_run(struct runahead *a, const struct shard_command *c)
            (c->command->flags & COMMAND_WRITE) != 0 &&
            shard_validate(s, c->command, s->args.list[1]) == STATUS_OK &&
            write_set_bytes(&a->older) + write_set_bytes(&a->newer) <= RUNAHEAD_BYTES_MAX &&
-           runahead_finds_free(s, c) && (a->locks != NULL || take_lock_table(a));
+           (has_known_keys(s, c) || runahead_finds_free(s, c)) &&
+           (a->locks != NULL || take_lock_table(a));
 }
 
 /* Takes over the reply, and gives it to the request that waits here, if any. */

@@ -18,7 +18,8 @@ struct runahead {
     uint64_t data_index;              /* the last entry in which it has passed a data command */
     struct client_sessions *sessions; /* has all watermarks, but only the runahead's own replies */
     struct omap fenced;               /* the name of a lock → the last entry that votes on it */
-    uint64_t cut_index;               /* the last entry that votes on the tree */
+    uint64_t cut_index;               /* the last entry with an open vote on the tree */
+    struct txn_id cut; /* that vote, if it is the only one and can be released; else zeros */
 
     /* Before its first command the runahead takes the lock table over, and apply gets a copy. */
     struct lock_table *copy;  /* while that is being made */

@@ -24,6 +24,11 @@ struct lock_table *shard_newest_locks(const struct shard *s)
     return s->runahead != NULL && s->runahead->locks != NULL ? s->runahead->locks : s->state.locks;
 }
 
+bool shard_runs_ahead(const struct shard *s)
+{
+    return s->runahead != NULL;
+}
+
 uint64_t shard_coordinated_index(const struct shard *s)
 {
     uint64_t applied = replica_applied(s->replica);
@@ -191,11 +196,22 @@ void runahead_meet(struct shard *s)
     }
 }
 
+/* On full links a leader's reads may also wait long for entries that are not committed (EARLY-3).
+ */
+static uint64_t awaited_index(const struct shard *s)
+{
+    const struct replica *r = s->replica;
+    uint64_t ready = replica_ready_index(r);
+    bool awaits_link =
+        replica_is_leader(r) && replica_read_index(r) > ready && replica_is_congested(r);
+    return awaits_link ? replica_read_index(r) : ready;
+}
+
 static bool has_backlog(struct shard *s)
 {
     struct backlog_watch *w = s->backlog;
     uint64_t applied = replica_applied(s->replica);
-    uint64_t ready = replica_ready_index(s->replica);
+    uint64_t ready = awaited_index(s);
     if (ready <= applied) {
         return false;
     }
@@ -209,13 +225,13 @@ static bool has_backlog(struct shard *s)
     return now_us >= w->since_us + after_ms * MS_US;
 }
 
-/* At the place of a paused command the runahead stays, so that renewals can pass even that. */
+/* While apply waits at its very place the runahead stays, so that renewals can pass even there. */
 static bool is_needless(const struct shard *s)
 {
     const struct runahead *a = s->runahead;
-    bool is_at_task = s->progress.task != NULL && a->at.index == s->progress.index &&
-                      a->at.commands == s->progress.commands;
-    return is_reached(a) && !is_at_task;
+    bool is_level =
+        a->at.index == replica_applied(s->replica) + 1 && a->at.commands == s->progress.commands;
+    return is_reached(a) && !(is_level && a->locks == NULL && awaited_index(s) >= a->at.index);
 }
 
 void runahead_flush(struct shard *s)

@@ -58,6 +58,8 @@ void cut_hold_end(struct shard *s)
 {
     if (s->cut->phase != CUT_NONE) {
         s->cut->phase = CUT_NONE;
+        s->cut->release = 0;
+        s->cut->has_lapsed = false;
         env_timer_stop(s->env, &s->cut->timer.timer);
         lock_queue_wake(s);
     }
@@ -69,7 +71,10 @@ static void release(struct shard *s)
     ensure(s->cut->phase == CUT_LOCKS && s->cut->id.sequence > 0);
     txn_order_append(&order, &(struct txn_order){.id = s->cut->id});
     struct bytes argument = buf_bytes(&order);
-    (void)shard_gather_own(s, COMMAND_ID_TXNRELEASE, 0, &argument, 1);
+    s->cut->release = shard_gather_own(s, COMMAND_ID_TXNRELEASE, 0, &argument, 1);
+    if (shard_runs_ahead(s)) {
+        shard_hurry_gathered(s); /* The tree is locked until then. */
+    }
     buf_deinit(&order);
 }
 
@@ -167,6 +172,11 @@ void cut_hold_update(struct shard *s)
 
 void cut_hold_flush(struct shard *s)
 {
+    if (s->cut->release != 0 && s->cut->release <= s->proposals.sent) {
+        s->cut->release = 0;
+        s->cut->has_lapsed = true;
+        lock_queue_wake(s);
+    }
     if (s->cut->phase == CUT_NONE) {
         cut_hold_update(s); /* A hand-over that failed may have refused TXNRELEASE. */
     } else {

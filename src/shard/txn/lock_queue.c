@@ -471,6 +471,9 @@ static bool must_wait(struct shard *s, const struct shard_request *r, const stru
         (r->order_token != 0 && omap_has(&h->names, order_token_name(h, r->order_token)))) {
         return true;
     }
+    if (s->cut->has_lapsed && c->command->argument == ARGUMENT_ZNODES && !cut_has_locks(s)) {
+        return false; /* The cut's vote and its lapse both wait in a backlog (AHEAD-7). */
+    }
     struct txn_work work = lock_queue_prepare_of(s, c->command);
     if ((work.flags & TXN_IS_SEQUENCED) != 0) {
         return sequenced_must_wait(s, &work);

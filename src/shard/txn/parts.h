@@ -101,6 +101,8 @@ struct cut_hold {
     enum cut_phase phase; /* NONE unless this node leads */
     struct txn_id id;     /* all zeros for a plain command */
     uint32_t hold_ms;
+    uint64_t release; /* the proposal of its lapse while that waits to be proposed, or 0 */
+    bool has_lapsed;  /* That is in the log, so what is logged now finds no lock of this cut. */
     struct lost_groups lost;  /* none unless the cut is partial */
     struct shard_timer timer; /* Invariant: it runs in WAITS and DRAINS, and never in NONE. */
 };

@@ -142,6 +142,13 @@ static struct proposal *passing(struct shard *s, size_t size)
     return p;
 }
 
+void shard_hurry_gathered(struct shard *s)
+{
+    list_each(link, &s->proposals.gathered) {
+        proposal_of(link)->is_urgent = true;
+    }
+}
+
 static bool guards_barriers(const struct shard *s)
 {
     return lock_table_rows(shard_newest_locks(s)) > 0;

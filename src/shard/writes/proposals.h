@@ -76,6 +76,8 @@ uint64_t shard_gather_own(struct shard *s,
 uint64_t shard_gather_alone(struct shard *s, enum command_id id, struct bytes argument);
 /* Does the same for a SCRIPTED, whose commands write about rows_bytes. */
 uint64_t shard_gather_outcomes(struct shard *s, struct bytes outcomes, uint64_t rows_bytes);
+/* Makes all gathered proposals urgent. */
+void shard_hurry_gathered(struct shard *s);
 /* Ends all writes of a list without a reply. */
 void shard_fail_writes(struct list *writes, enum shard_verdict verdict);
 /* Proposes what the window has room for. A node that does not lead refuses, and returns false. */

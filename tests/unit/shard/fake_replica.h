@@ -33,6 +33,7 @@ struct replica {
     uint64_t question; /* that new reads at a follower wait for; 0: it can ask nobody */
     uint64_t pending_bytes;
     bool is_transferring;
+    bool is_congested;
     bool is_retired;
     bool is_newcomer;      /* The configuration of base_at lacks it. */
     uint64_t apply_to;     /* what world_apply wants applied */
@@ -193,6 +194,11 @@ bool replica_has_spare_room(const struct replica *r, uint64_t bytes)
 {
     (void)bytes;
     return !r->is_transferring;
+}
+
+bool replica_is_congested(const struct replica *r)
+{
+    return r->is_congested;
 }
 
 uint64_t replica_ready_index(const struct replica *r)

@@ -165,9 +165,39 @@ TEST(a_loop_that_is_always_late_still_ends_leases)
     (void)take(w, "a", "me", 0);
     for (unsigned i = 0; is_held(w, "a"); i++) {
         CHECK(i < 10);
-        fake_env_advance(&w->env, 400);
+        fake_env_advance(&w->env, 900);
         world_settle(w);
     }
+    stop(&sw);
+}
+
+TEST(the_delays_of_a_busy_loop_count_once)
+{
+    struct shard_world *w = start_locks(&sw);
+    (void)take(w, "a", "me", 0);
+    for (unsigned ms = 0; ms < 1500; ms += 500) {
+        CHECK(is_held(w, "a"));
+        fake_env_advance(&w->env, 500);
+        world_settle(w);
+    }
+    CHECK(!is_held(w, "a"));
+    stop(&sw);
+}
+
+TEST(slow_commits_on_full_links_are_no_stall)
+{
+    struct shard_world *w = start_locks(&sw);
+    struct ask a;
+    (void)take(w, "a", "me", 0);
+    w->replica.is_congested = true;
+    ask(w, &a, "SET k 1");
+    for (unsigned i = 0; i <= TTL_MS / STEP_MS; i++) {
+        world_turn(w);
+        fake_env_advance(&w->env, STEP_MS);
+    }
+    world_settle(w);
+    check_reply(&a, OK);
+    CHECK(!is_held(w, "a"));
     stop(&sw);
 }
 

@@ -245,6 +245,36 @@ TEST(a_barrier_stays_out_of_the_log_until_the_backlog_is_gone)
     end();
 }
 
+TEST(the_vote_of_a_backup_in_a_backlog_holds_the_tree_only_until_it_lapses)
+{
+    struct ask vote, a;
+    struct work k;
+    begin_on(NULL, 0, LEVEL_NEWEST);
+    struct zk_order c = connect_to(0);
+    stall();
+    work_init(&k);
+    work_add(&k, 0, "DOUGONG CUT 1");
+    k.participants[0] = ZK_GROUP;
+    k.work.id = txn(1);
+    k.work.flags = TXN_WAITS_FOR_LOCKS;
+    k.work.hold_ms = 2 * SOON_MS;
+    k.work.participant_count = 1;
+    k.work.participants = bytes_of(k.participants, TXN_PARTICIPANT_BYTES);
+    here->replica.is_full = true;
+    ask_work(here, &vote, COMMAND_ID_TXNPREPARE, &k, 0);
+    work_deinit(&k);
+    send_order(&a, creation(&c, "/a", ZK_MODE_PLAIN));
+    wait_ms(SOON_MS);
+    CHECK(!a.is_done);
+    CHECK_EQ(await_answer(&a).verdict, ZK_VERDICT_DONE);
+    elect_anew();
+    check_verdict(&vote, SHARD_LOST);
+    check_done(creation(&c, "/b", ZK_MODE_PLAIN));
+    catch_up();
+    CHECK_EQ(count_nodes(), 2);
+    end();
+}
+
 TEST(below_its_level_only_renewals_pass)
 {
     struct ask a, attach, release;
