@@ -43,6 +43,8 @@ static struct notify_replica look_at_znodes(void *owner, uint32_t group)
     struct notify_replica r = look(owner, group);
     if (r.is_here && node->cluster.has_started_groups) {
         const struct router_group *g = &node->groups[group];
+        r.is_behind = !replica_is_leader(g->replica) &&
+                      (shard_runs_ahead(g->shard) || replica_lacks_entries(g->replica));
         r.applied = shard_coordinated_index(g->shard);
         r.steps = shard_apply_steps(g->shard);
         r.is_inside = shard_is_coordinating_entry(g->shard);

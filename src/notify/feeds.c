@@ -9,6 +9,8 @@
 /* Another source is asked after this many ticks without an answer. */
 #define ANSWER_TICKS 2u
 #define ANSWER_TRIPS 5u
+/* A replica that has lagged keeps the other sources for so many ticks. */
+#define BEHIND_TICKS 4u
 #define HEADER_BYTES_MAX 28u
 
 /* These numbers are on the wire, so only append to them. */
@@ -189,6 +191,15 @@ static void end_merging(struct notify *n, struct feed *f)
 
 static void ask_sources(struct notify *n, struct feed *f);
 
+/* Returns true if the replica here needs other sources beside it. */
+static bool is_unreliable(struct feed *f, struct notify_replica r)
+{
+    f->behind_ticks = r.is_behind ? BEHIND_TICKS : f->behind_ticks;
+    return r.may_leave || f->behind_ticks > 0;
+}
+
+static bool can_be_taken_over(const struct feed *f);
+
 /*
  * A replica that is taken away gets no more entries, so other sources must be there before. They
  * can be merged with it only from the end of an entry on.
@@ -196,7 +207,7 @@ static void ask_sources(struct notify *n, struct feed *f);
 static void prepare_to_leave(struct notify *n, struct feed *f)
 {
     struct notify_replica r = n->options.look(n->options.owner, group_of(n, f));
-    if (!r.may_leave || r.applied == 0 || watched_from(r) > r.applied) {
+    if (!is_unreliable(f, r) || r.applied == 0 || watched_from(r) > r.applied) {
         return;
     }
     begin_merging(f, r.applied);
@@ -208,6 +219,15 @@ static void collect_merged(struct notify *n, struct feed *f)
 {
     struct notify_replica r = n->options.look(n->options.owner, group_of(n, f));
     struct source *own = &f->sources[FEED_SOURCE_HERE];
+    if (!f->is_started && r.is_behind) {
+        ask_sources(n, f);
+        return;
+    }
+    if (f->changes.has_gap && can_be_taken_over(f)) {
+        reached("notify: other sources bridge a gap of the replica here");
+        forget_source(n, f, own);
+        changes_clear(&f->changes);
+    }
     uint64_t from = own->is_started ? own->from : watched_from(r);
     if (f->changes.has_gap || !merge_add(own, from, r.applied, buf_bytes(&f->changes.records))) {
         end_merging(n, f);
@@ -215,7 +235,7 @@ static void collect_merged(struct notify *n, struct feed *f)
         return;
     }
     merge_sources(f, &n->queue);
-    if (r.may_leave && notify_has_audience(n)) {
+    if (is_unreliable(f, r) && notify_has_audience(n)) {
         ask_sources(n, f);
         return;
     }
@@ -263,6 +283,7 @@ static void tick_here(struct notify *n, struct feed *f)
     }
     f->applied = r.applied;
     f->steps = r.steps;
+    f->behind_ticks -= f->behind_ticks > 0 ? 1 : 0;
     f->stalled_ticks = is_following ? 0 : f->stalled_ticks + 1;
     if (f->stalled_ticks < ticks_for(n, NOTIFY_STALL_TICKS, NOTIFY_STALL_TRIPS)) {
         return;
@@ -412,7 +433,7 @@ static void take_answer(struct notify *n, struct feed *f, struct source *s, cons
 bool feeds_are_started(const struct notify *n)
 {
     for (const struct feed *f = n->feeds; f < n->feeds + n->options.slots->group_count; f++) {
-        if (!f->is_here && !f->is_started) {
+        if ((!f->is_here || f->is_merged) && !f->is_started) {
             return false;
         }
     }
@@ -421,11 +442,22 @@ bool feeds_are_started(const struct notify *n)
 
 /* ---- all groups ------------------------------------------------------------------------------ */
 
+/* Nobody listens yet, so the feed may begin where the others are, and not far before that. */
+static void skip_backlog(struct notify *n, struct feed *f)
+{
+    if (n->is_wanted && !n->is_ready && !f->is_merged &&
+        n->options.look(n->options.owner, group_of(n, f)).is_behind) {
+        f->is_merged = true;
+        f->is_started = false;
+    }
+}
+
 void feeds_update(struct notify *n)
 {
     for (struct feed *f = n->feeds; f < feeds_end(n); f++) {
         if (f->is_here) {
             update_watch(n, f);
+            skip_backlog(n, f);
             if (f->is_merged && !f->is_watched) {
                 end_merging(n, f);
             }

@@ -57,7 +57,8 @@ struct feed {
     uint64_t applied;           /* at the last tick */
     struct listener *listeners; /* other nodes, at [number - 1]; NULL until the first */
     uint32_t listener_count;
-    bool is_merged; /* It is one source among others, because it is new or may leave. */
+    bool is_merged; /* It is one source among others, because it is new, lags or may leave. */
+    uint32_t behind_ticks; /* It counts as lagging for so many more ticks. */
     /* These serve any other group. */
     struct source sources[FEED_SOURCES];
     uint32_t attempt;
