@@ -191,7 +191,9 @@ static unsigned count_needed(const struct round_group *g, const struct engine_co
  */
 static bool can_piggyback(const struct read_rounds *r, uint32_t number)
 {
-    return peers_queued_bytes(r->peers, number, PEER_BULK) > 0 &&
+    return (peers_queued_bytes(r->peers, number, PEER_BULK) > 0 ||
+            peers_queued_bytes(r->peers, number, PEER_COORDINATION) > 0 ||
+            peers_queued_bytes(r->peers, number, PEER_RENEWALS) > 0) &&
            peers_queued_bytes(r->peers, number, PEER_URGENT) <= PIGGYBACK_QUEUED_BYTES_MAX;
 }
 

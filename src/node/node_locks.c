@@ -65,7 +65,7 @@ static void push(struct node *node, const struct lock_notice *notice)
         lock_notice_append(&message, notice);
         if (!peers_send(node->peers,
                         gateway,
-                        PEER_BULK,
+                        PEER_COORDINATION,
                         &(struct bytes){message.data, message.size},
                         1)) {
             reached("node: the notice for a holder is dropped");

@@ -710,7 +710,7 @@ const struct channel_protocol feeds_protocol = {
 
 const struct channel_protocol feeds_znodes_protocol = {
     .kind = MESSAGE_ZNODE_CHANGES,
-    .class = PEER_BULK,
+    .class = PEER_COORDINATION,
     .level = LEVEL_ZOOKEEPER,
     .disconnected = on_disconnected,
     .received = on_received,

@@ -15,11 +15,8 @@
 /* A write keeps room for the header of a chunk, and for the ping that may follow it. */
 #define WRITE_RESERVE_BYTES (2 * PEER_FRAME_HEADER_BYTES + PEER_PING_BYTES)
 
-static const enum peer_class sharing_classes[] = {PEER_LOG,
-                                                  PEER_BULK,
-                                                  PEER_LARGE,
-                                                  PEER_COPY,
-                                                  PEER_NEWS};
+static const enum peer_class sharing_classes[] =
+    {PEER_RENEWALS, PEER_COORDINATION, PEER_LOG, PEER_BULK, PEER_LARGE, PEER_COPY, PEER_NEWS};
 
 #define BIT(state) (1u << (state))
 

@@ -1,5 +1,6 @@
 /* This file has the table of peers, and sends to them. peers_connect.c connects them. */
 #include "base/assert.h"
+#include "base/level.h"
 #include "base/mem.h"
 #include "peer/peers_internal.h"
 
@@ -212,7 +213,12 @@ void peers_conn_pinged(struct peer_conn *c)
 
 static enum peer_class class_for(const struct peer *peer, enum peer_class class)
 {
-    return class >= PEER_COPY && !peer->conn->is_measured ? PEER_BULK : class;
+    const struct peer_conn *c = peer->conn;
+    if (class >= PEER_COORDINATION &&
+        MIN(c->ours.about.level_newest, c->theirs.about.level_newest) < LEVEL_LEASE_PRIORITY) {
+        return PEER_BULK;
+    }
+    return class >= PEER_COPY && !c->is_measured ? PEER_BULK : class;
 }
 
 bool peers_send(struct peers *p,

@@ -35,6 +35,9 @@ enum peer_class {
     PEER_LARGE = 4, /* large commands and replies; peers below LEVEL_FRAGMENTS get PEER_BULK */
     PEER_COPY = 5,  /* snapshots and backups; peers_send makes it PEER_BULK below LEVEL_LINKS */
     PEER_NEWS = 6,  /* pub/sub and the census; likewise */
+    /* These two become PEER_BULK below LEVEL_LEASE_PRIORITY. */
+    PEER_COORDINATION = 7, /* named locks, znodes and waiters */
+    PEER_RENEWALS = 8,     /* renewals of leases, and their replies */
     PEER_CLASS_COUNT
 };
 

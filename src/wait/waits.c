@@ -112,7 +112,7 @@ static enum status on_received(struct channel *c, uint32_t node, struct bytes me
 
 static const struct channel_protocol protocol = {
     .kind = MESSAGE_WAITS,
-    .class = PEER_BULK,
+    .class = PEER_COORDINATION,
     .level = LEVEL_WAITS,
     .connected = on_connected,
     .disconnected = on_disconnected,

@@ -77,6 +77,7 @@ static void ask(struct env_timer *timer)
         .group = ZK_GROUP,
         .id = COMMAND_ID_LOCKREAD,
         .args = {buf_bytes(&port->scratch)},
+        .is_renewal = true,
     };
     all->asked_us = env_now_us(port->server->env);
     call_start(&all->call, port->server->router, &request);

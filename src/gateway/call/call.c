@@ -53,6 +53,7 @@ void call_start(struct call *c, struct router *router, const struct call_request
         .memory = request->memory,
         .groups_seen = request->groups_seen,
         .has_baseline = request->has_baseline,
+        .is_renewal = request->is_renewal,
         .done = on_routed,
     };
     c->pipeline.staleness.moment_us = 0;

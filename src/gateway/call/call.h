@@ -23,6 +23,7 @@ struct call_request {
     struct buf *memory;               /* see router_request.memory */
     uint32_t groups_seen;             /* see router_request.groups_seen */
     bool has_baseline;                /* see router_request.has_baseline */
+    bool is_renewal;                  /* see router_request.is_renewal */
     /* If not NULL, a read in the own pipeline may be as stale as this allows. */
     const struct router_staleness *staleness;
 };

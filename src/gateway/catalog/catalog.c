@@ -231,6 +231,7 @@ bool routine_ask_metadata(struct catalog_routine *routine,
         .id = id,
         .args = {bytes_of_text(key), args[0], args[1]},
         .pass = routine->pass,
+        .is_renewal = routine == routine->catalog->renewer,
     };
     return routine_ask_group(routine, &request);
 }

@@ -237,6 +237,11 @@ static void on_called(struct call *c)
     e->next(e);
 }
 
+static bool renews(enum lock_verb verb)
+{
+    return verb == LOCK_EXTEND || verb == LOCK_KEEPALIVE || verb == LOCK_LOOK;
+}
+
 /* Only the first call is in the client's pipeline, so that the others outlast a client that goes.
  */
 void operation_call(struct operation *e, uint32_t group, struct lock_request request)
@@ -254,6 +259,7 @@ void operation_call(struct operation *e, uint32_t group, struct lock_request req
         .id = lock_carrier(request.verb)->id,
         .args = {buf_bytes(&l->argument)},
         .resp = e->resp,
+        .is_renewal = renews(request.verb),
         .pipeline = e->has_begun || e->request == NULL ? NULL : e->request->pipeline,
     };
     e->has_begun = true;

@@ -97,7 +97,9 @@ static bool goes_back(const struct router_batch *b)
 void router_batch_wait(struct router *r, struct router_batch *b)
 {
     struct route *route = b->route;
-    list_append(&route->waiting, &b->link);
+    /* Data that is retried first could fail, and begin the next back-off, again and again. */
+    bool is_data = router_batch_track(b) == TRACK_DATA;
+    list_insert_before(is_data ? &route->waiting : route->waiting.next, &b->link);
     if (list_is_empty(&route->waiting_link)) {
         list_append(&r->waiting_routes, &route->waiting_link);
     }
@@ -386,11 +388,13 @@ bool router_reads_replicated_state(const struct router_subrequest *t)
              command->id == COMMAND_ID_BANDSIZE));
 }
 
-/* A local follower can serve a batch of such reads; it just needs a read index. */
+/* A local follower can serve a batch of such reads; it just needs a read index. A renewal must not
+ * wait for the entries that this may take. */
 static bool can_follow(const struct router_batch *b)
 {
     const struct shard *shard = b->route->where->shard;
-    if (b->is_for_leader || !router_hears_of_leaders(b->route) ||
+    if (b->is_for_leader || subrequest_of(b->subrequests.next)->request->is_renewal ||
+        !router_hears_of_leaders(b->route) ||
         !router_reads_replicated_state(subrequest_of(b->subrequests.next)) ||
         !shard_can_follow(shard)) {
         return false;
@@ -430,7 +434,9 @@ void router_batch_dispatch(struct router *r, struct router_batch *b)
         router_batch_send(r, b, b->subrequests.next);
         return;
     }
-    if (route->retry_us != 0 && env_now_us(r->env) < route->retry_us) {
+    /* The cause of a back-off may be a full track, so the others get one attempt at once. */
+    bool backs_off = route->retry_us != 0 && env_now_us(r->env) < route->retry_us;
+    if (backs_off && (b->target != 0 || router_batch_track(b) == TRACK_DATA)) {
         router_wait_for_leader(r, b);
         return;
     }
@@ -440,7 +446,9 @@ void router_batch_dispatch(struct router *r, struct router_batch *b)
         router_wait_for_leader(r, b);
         return;
     }
-    route->retry_us = 0;
+    if (!backs_off) {
+        route->retry_us = 0;
+    }
     leave_places(b);
     b->is_following = target != r->options.node && can_follow(b);
     b->target = b->is_following ? r->options.node : target;

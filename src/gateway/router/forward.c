@@ -10,12 +10,13 @@
 /* A replaced leader that is still heard has this long, and a round trip, to answer its writes. */
 #define OLD_LEADER_MS 40u
 
-static void send_requests(struct router *r, struct router_peer *peer);
+static void send_requests(struct router *r, struct router_track *track);
 
 static void cannot_send(struct router *r, struct router_batch *b)
 {
     reached("router: peer takes no requests");
-    router_not_leader(r, b->route, b->target, 0);
+    bool is_only_full = peers_is_connected(r->peers, b->target) && !b->is_guessed;
+    router_not_leader(r, b->route, b->target, is_only_full ? b->target : 0);
     router_wait_for_leader(r, b);
 }
 
@@ -64,6 +65,10 @@ static struct forward_batch header_for(struct router *r, struct router_batch *b,
         b->cursor = &b->subrequests;
         b->is_guessed = router_leader_of(r, b->route->group) != b->target;
         b->is_large = from == b->subrequests.prev && subrequest_of(from)->memory != NULL;
+        b->track = router_batch_track(b);
+        if (b->track != TRACK_DATA && peers_level(r->peers, b->target) < LEVEL_LEASE_PRIORITY) {
+            b->track = TRACK_DATA;
+        }
     }
     uint64_t left = b->continued_by != NULL ? router_part_bytes(r, b->route) : UINT64_MAX;
     for (struct list *link = from; link != &b->subrequests && left > 0; link = link->next) {
@@ -77,6 +82,7 @@ static struct forward_batch header_for(struct router *r, struct router_batch *b,
         .group = b->route->group,
         .count = b->items - first_item,
         .correlation_id = b->transmission,
+        .track = b->track,
         .wants_versions = wants_versions,
         .is_speculative = wants_versions && b->is_speculative,
         .is_part = b->continued_by != NULL,
@@ -89,8 +95,8 @@ static struct forward_batch header_for(struct router *r, struct router_batch *b,
 /* Sends or stages one part, and returns the link behind it. */
 static struct list *stage(struct router *r, struct router_batch *b, struct list *from)
 {
-    struct router_peer *peer = &r->peer_table[b->target];
     struct forward_batch header = header_for(r, b, from);
+    struct router_track *track = &r->peer_table[b->target].tracks[b->track];
     if (header.first_item > 0) {
         ensure(b->state == BATCH_STATE_REMOTE);
         list_remove(&b->link);
@@ -100,19 +106,20 @@ static struct list *stage(struct router *r, struct router_batch *b, struct list 
         send_large(r, b, &header);
         return &b->subrequests;
     }
-    if (list_is_empty(&peer->staged)) {
-        ensure(peer->requests.size == 0);
-        forward_requests_start(&peer->requests, r->options.start_number);
-        list_append(&r->staged_peers, &peer->staged_link);
+    if (list_is_empty(&track->staged)) {
+        ensure(track->requests.size == 0);
+        forward_requests_start(&track->requests, r->options.start_number);
+        list_append(&r->staged_tracks, &track->staged_link);
     }
     b->state = BATCH_STATE_STAGED;
-    list_append(&peer->staged, &b->link);
-    forward_batch_append(&peer->requests, &header);
+    list_append(&track->staged, &b->link);
+    forward_batch_append(&track->requests, &header);
     for (uint32_t i = 0; i < header.count; i++, from = from->next) {
-        forward_command_append(&peer->requests, subrequest_of(from)->command);
+        forward_command_append(&track->requests, subrequest_of(from)->command);
     }
-    if (header.first_item > 0 || from != &b->subrequests || peer->requests.size >= REQUESTS_BYTES) {
-        send_requests(r, peer);
+    if (header.first_item > 0 || from != &b->subrequests ||
+        track->requests.size >= REQUESTS_BYTES) {
+        send_requests(r, track);
     }
     return from;
 }
@@ -144,14 +151,14 @@ static void fly(struct router *r, struct router_batch *b, uint64_t now_us)
     }
 }
 
-static void send_requests(struct router *r, struct router_peer *peer)
+static void send_requests(struct router *r, struct router_track *track)
 {
-    struct bytes message = buf_bytes(&peer->requests);
-    bool is_sent = peers_send(r->peers, peer->node, PEER_BULK, &message, 1);
-    buf_clear(&peer->requests, 2 * REQUESTS_BYTES);
-    list_remove(&peer->staged_link);
+    struct bytes message = buf_bytes(&track->requests);
+    bool is_sent = peers_send(r->peers, track->peer->node, track->class, &message, 1);
+    buf_clear(&track->requests, 2 * REQUESTS_BYTES);
+    list_remove(&track->staged_link);
     uint64_t now_us = env_now_us(r->env);
-    list_drain(link, &peer->staged) {
+    list_drain(link, &track->staged) {
         struct router_batch *b = batch_of(link);
         if (is_sent) {
             fly(r, b, now_us);
@@ -163,8 +170,8 @@ static void send_requests(struct router *r, struct router_peer *peer)
 
 void router_send_staged(struct router *r)
 {
-    while (!list_is_empty(&r->staged_peers)) {
-        send_requests(r, container_of(r->staged_peers.next, struct router_peer, staged_link));
+    while (!list_is_empty(&r->staged_tracks)) {
+        send_requests(r, container_of(r->staged_tracks.next, struct router_track, staged_link));
     }
 }
 

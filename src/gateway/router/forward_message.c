@@ -9,6 +9,8 @@
 #define IS_SPECULATIVE (1u << 30)
 #define IS_PART (1u << 29)
 #define IS_STALE (1u << 28)
+#define TRACK_SHIFT 26u
+#define TRACK_BITS (3u << TRACK_SHIFT)
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
@@ -33,6 +35,7 @@ void forward_batch_append(struct buf *out, const struct forward_batch *batch)
     uint32_t flags =
         (batch->wants_versions ? WANTS_VERSIONS : 0) | (batch->is_speculative ? IS_SPECULATIVE : 0);
     flags |= batch->is_stale ? IS_STALE : 0;
+    flags |= (uint32_t)batch->track << TRACK_SHIFT;
     encode_u32(&e, batch->group | flags | (batch->is_part ? IS_PART : 0));
     encode_u32(&e, batch->count);
     encode_u64(&e, batch->correlation_id);
@@ -105,6 +108,7 @@ enum status forward_requests_read(struct bytes message, struct forward_reader *o
     struct forward_batch batch;
     while (forward_next_batch(&check, &batch)) {
         decoder_require(&check.body, batch.count > 0 || batch.is_stale);
+        decoder_require(&check.body, batch.track < TRACK_COUNT);
         for (uint32_t i = 0; i < batch.count && !check.body.has_failed; i++) {
             decode_sized(&check.body);
         }
@@ -139,7 +143,8 @@ bool forward_next_batch(struct forward_reader *reader, struct forward_batch *out
         return false;
     }
     uint32_t word = decode_u32(&reader->body);
-    out_batch->group = word & ~(WANTS_VERSIONS | IS_SPECULATIVE | IS_PART | IS_STALE);
+    out_batch->group = word & ~(WANTS_VERSIONS | IS_SPECULATIVE | IS_PART | IS_STALE | TRACK_BITS);
+    out_batch->track = (enum track)((word & TRACK_BITS) >> TRACK_SHIFT);
     out_batch->is_part = (word & IS_PART) != 0;
     out_batch->wants_versions = (word & WANTS_VERSIONS) != 0;
     out_batch->is_speculative = (word & IS_SPECULATIVE) != 0;

@@ -26,6 +26,14 @@ enum forward_verdict {
     FORWARD_MOVED = 6,    /* the group has split; no copy has run, and none will */
 };
 
+/* Commands never queue behind those of another track (ROUTER-33). The numbers go over the wire. */
+enum track {
+    TRACK_DATA = 0,
+    TRACK_COORDINATION = 1, /* named locks and znodes */
+    TRACK_RENEWALS = 2,
+    TRACK_COUNT
+};
+
 /* These stand for the times of struct shard_since, counted back from the arrival of a batch. */
 struct forward_ages {
     uint32_t fresh_ms;
@@ -36,6 +44,7 @@ struct forward_batch {
     uint32_t group;
     uint32_t count;          /* commands that follow, at least one unless is_stale */
     uint64_t correlation_id; /* identifies the transmission; echoed in the replies */
+    enum track track;        /* Nodes below LEVEL_LEASE_PRIORITY know only TRACK_DATA. */
     /* These two are for the reads of a span, and only for nodes of LEVEL_MANY_GROUPS. */
     bool wants_versions;
     bool is_speculative; /* as in struct shard_request */

@@ -43,13 +43,15 @@
 #define ROUTER_TIMEOUT_TRIPS 25u
 /* While links are full, a command may take so long. The largest needs that at 10 Mbit/s. */
 #define ROUTER_CONGESTED_MS_MAX 120000u
+/* So many sequences of a group's window are not given to TRACK_DATA. */
+#define ROUTER_RESERVED_SEQUENCES (CLIENT_SESSION_WINDOW / 4)
 /* A peer's failed transmissions in parts are remembered for so many sets of groups. */
 #define ROUTER_BROKEN_SETS 16u
 /* At most this many request batches of one peer have replies in the queue for large messages. */
 #define ROUTER_LATE_MAX 16u
 /* A message that reaches this size is sent without waiting for the end of the turn. */
 #define ROUTER_MESSAGE_BYTES (4u * MIB)
-/* One peer may have this many bytes of small commands running here, and as many of large ones. */
+/* A peer's track may have so many bytes of small commands running here, and as many of large. */
 #define ROUTER_SERVED_BYTES_MAX (64u * MIB)
 /* This is the encoded size of the largest command that a client may send. */
 #define ROUTER_COMMAND_BYTES_MAX                                                                   \
@@ -167,7 +169,7 @@ enum batch_state {
      * router.turned_away. */
     BATCH_STATE_WAITING,
     BATCH_STATE_LOCAL,  /* in the local shard */
-    BATCH_STATE_STAGED, /* in peer.staged; its message is not sent yet */
+    BATCH_STATE_STAGED, /* in track.staged; its message is not sent yet */
     BATCH_STATE_REMOTE, /* in router.in_flight */
     BATCH_STATE_FAILED, /* in router.failed until the rest of the reply message is read */
 };
@@ -220,6 +222,7 @@ struct router_batch {
     struct list continue_link; /* in router.continuing */
     uint64_t order_token;      /* of a local transmission */
     uint32_t items;            /* commands in the transmission so far */
+    enum track track;          /* of a remote transmission */
     bool is_large;             /* The transmission travels in the class for large messages. */
     bool is_guessed;           /* Its target was no known leader, and has not answered. */
 };
@@ -262,16 +265,33 @@ struct route {
     struct route_stale stale;
 };
 
-struct router_peer {
+static const enum peer_class router_classes[TRACK_COUNT] = {
+    [TRACK_DATA] = PEER_BULK,
+    [TRACK_COORDINATION] = PEER_COORDINATION,
+    [TRACK_RENEWALS] = PEER_RENEWALS,
+};
+
+/* This is what goes to one peer, and comes from it, in one track. */
+struct router_track {
+    struct router_peer *peer;
+    enum peer_class class;
     struct list staged;      /* struct router_batch */
-    struct list staged_link; /* in router.staged_peers */
+    struct list staged_link; /* in router.staged_tracks */
     struct buf requests;
-    struct list replies_link; /* in router.replying_peers */
+    struct list replies_link; /* in router.replying_tracks */
     struct buf replies;
-    uint32_t node;
-    uint32_t start_number;    /* from the peer's newest request message */
-    uint32_t heard;           /* start_number if seen on the current connection, otherwise 0 */
     uint64_t served_bytes[2]; /* bytes running here: [0] small commands, [1] large ones */
+    /* This message has verdicts in the place of replies that found the queue full (ROUTER-30). */
+    struct buf lost;
+    struct list lost_link; /* in router.losing_tracks */
+    enum peer_class lost_class;
+};
+
+struct router_peer {
+    struct router_track tracks[TRACK_COUNT];
+    uint32_t node;
+    uint32_t start_number; /* from the peer's newest request message */
+    uint32_t heard;        /* start_number if seen on the current connection, otherwise 0 */
     /* These correlation ids have a large reply queued, which their later replies must not overtake.
      */
     uint64_t late[ROUTER_LATE_MAX];
@@ -282,10 +302,6 @@ struct router_peer {
         uint64_t correlation_id;
         bool is_out_of_space;
     } broken[ROUTER_BROKEN_SETS];
-    /* This message has verdicts in the place of replies that found the queue full (ROUTER-30). */
-    struct buf lost;
-    struct list lost_link; /* in router.losing_peers */
-    enum peer_class lost_class;
 };
 
 /* A pace is an interval at which replicas are refreshed. Each bound needs one of so many. */
@@ -318,9 +334,9 @@ struct router {
     struct list resting;   /* pipelines whose reads were put back; dirty from the next turn on */
     struct list cold;      /* struct router_subrequest: reads that got riders in this turn */
     struct list waiting_routes; /* struct route with batches that wait */
-    struct list staged_peers;
-    struct list replying_peers;
-    struct list losing_peers;
+    struct list staged_tracks;
+    struct list replying_tracks;
+    struct list losing_tracks;
     /* The rounds that the room above runs may concern any groups, so they share one window. */
     struct router_window window;
     struct list window_blocked; /* struct router_pipeline.dirty_link */
@@ -405,8 +421,8 @@ void router_subrequest_release(struct router_subrequest *t);
 void router_subrequest_replace(struct router_subrequest *t);
 void router_subrequest_charge(struct router_subrequest *t);
 void router_parts_release(struct router_request *request);
-void router_send_replies(struct router *r, struct router_peer *peer);
-void router_drop_replies(struct router *r, struct router_peer *peer);
+void router_send_replies(struct router *r, struct router_track *track);
+void router_drop_replies(struct router *r, struct router_track *track);
 
 /* fan_out.c */
 /* Gives the request a subrequest for each data group that it covers, or else its reply. */
@@ -458,8 +474,8 @@ struct list *router_place_in_queue(const struct router_request *request);
 /* pipeline.c */
 void router_pipeline_changed(struct router *r, struct router_pipeline *pipeline);
 void router_pipeline_start(struct router *r, struct router_pipeline *pipeline);
-/* Returns how many more writes the window of sequences allows. */
-uint64_t router_window_room(const struct route *route);
+/* Returns how many more writes the window of sequences allows in that track. */
+uint64_t router_window_room(const struct route *route, enum track track);
 void router_start_subrequest(struct router_batch *b, struct router_subrequest *t);
 /* Returns a request to the front of its queue, to restart or take its next step next turn. */
 void router_put_back(struct router *r, struct router_request *request);
@@ -581,7 +597,7 @@ void router_note_answer(const struct router_batch *b, uint32_t self);
 /* lost_replies.c */
 /* Notes that a reply could not be queued in that class. */
 void router_lose_reply(struct router *r,
-                       struct router_peer *peer,
+                       struct router_track *track,
                        enum peer_class class,
                        struct forward_reply reply);
 void router_send_lost(struct router *r);
@@ -642,6 +658,28 @@ static inline struct router_subrequest *subrequest_of(struct list *link)
 static inline struct router_batch *batch_of(struct list *link)
 {
     return container_of(link, struct router_batch, link);
+}
+
+static inline enum track router_track_of(const struct router_request *request)
+{
+    enum internal_argument argument = request->command->argument;
+    if (request->is_renewal) {
+        return TRACK_RENEWALS;
+    }
+    return argument == ARGUMENT_LOCKS || argument == ARGUMENT_ZNODES ? TRACK_COORDINATION
+                                                                     : TRACK_DATA;
+}
+
+/* The commands of a batch stay together, so they take the lowest of their tracks. */
+static inline enum track router_batch_track(const struct router_batch *b)
+{
+    enum track lowest = b->continued_by != NULL ? TRACK_DATA : TRACK_RENEWALS;
+    for (struct list *at = b->subrequests.next; lowest != TRACK_DATA && at != &b->subrequests;
+         at = at->next) {
+        enum track track = router_track_of(subrequest_of(at)->request);
+        lowest = track < lowest ? track : lowest;
+    }
+    return lowest;
 }
 
 /* Returns true if the subrequest's group has split since it was routed, and would answer MOVED. */

@@ -72,7 +72,8 @@ void router_not_leader(struct router *r, struct route *route, uint32_t from, uin
         route->retry_us = 0;
         return;
     }
-    if (route->hint == from) {
+    /* A leader that has no room in one track is not forgotten, since the others need it. */
+    if (route->hint == from && hint != from) {
         route->hint = 0;
     }
     route->member_next++;

@@ -22,12 +22,13 @@ static struct router_request *first_of(const struct router_pipeline *pipeline)
     return container_of(pipeline->queue.next, struct router_request, link);
 }
 
-static bool is_read(const struct router_request *request)
+static bool obeys_pause(const struct router_request *request)
 {
     if (request->deferred_group != 0) {
         return true;
     }
-    return request->is_barrier ? request->is_reading : !request->subrequest->is_write;
+    return request->is_barrier ? request->is_reading
+                               : !request->subrequest->is_write && !request->is_renewal;
 }
 
 /*
@@ -39,8 +40,8 @@ void router_pipeline_changed(struct router *r, struct router_pipeline *pipeline)
         pipeline->is_lingering = false;
         list_remove(&pipeline->dirty_link);
     }
-    bool may_start =
-        !list_is_empty(&pipeline->queue) && (!pipeline->is_paused || !is_read(first_of(pipeline)));
+    bool may_start = !list_is_empty(&pipeline->queue) &&
+                     (!pipeline->is_paused || !obeys_pause(first_of(pipeline)));
     if (pipeline->admitted_bytes > 0 && pipeline->outstanding == 0 &&
         !(may_start && pipeline->keeps_admission)) {
         router_release_round(r, pipeline);
@@ -74,9 +75,12 @@ uint64_t router_acked_watermark(const struct route *route)
 }
 
 /* A sequence at the acked watermark plus CLIENT_SESSION_WINDOW would never execute. */
-uint64_t router_window_room(const struct route *route)
+uint64_t router_window_room(const struct route *route, enum track track)
 {
-    return CLIENT_SESSION_WINDOW - 1 - (route->sequence_last - router_acked_watermark(route));
+    uint64_t used = route->sequence_last - router_acked_watermark(route);
+    uint64_t most =
+        CLIENT_SESSION_WINDOW - 1 - (track == TRACK_DATA ? ROUTER_RESERVED_SEQUENCES : 0);
+    return most - MIN(used, most);
 }
 
 static void open_write(struct router_subrequest *t)

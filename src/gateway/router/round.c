@@ -230,10 +230,11 @@ static void take(struct run *run)
     run->next = behind(run->next);
 }
 
-/* Returns how many more writes a run of writes may have for the group. */
-static uint64_t room_of(const struct route *route)
+/* Returns true if the group's window has a sequence for this write, after those of the run. */
+static bool has_sequence(const struct router_subrequest *t)
 {
-    return router_window_room(route) - route->chosen;
+    return router_window_room(t->route, TRACK_DATA) > t->route->chosen ||
+           router_window_room(t->route, router_track_of(t->request)) > t->route->chosen;
 }
 
 /* A write that has to wait would be overtaken by a later one to another group (ROUTER-13). */
@@ -281,7 +282,8 @@ static uint32_t count_places(const struct run *run)
     const struct router_request *q = run->next;
     struct shard *shard = run->first->route->where->shard;
     if (shard == NULL || q->pipeline->is_paused ||
-        room_of(run->first->route) <= ROUTER_PLACED_MAX) {
+        router_window_room(run->first->route, TRACK_DATA) <=
+            run->first->route->chosen + ROUTER_PLACED_MAX) {
         return 0;
     }
     uint32_t count = count_between_writes(run);
@@ -303,7 +305,7 @@ static void take_writes(struct run *run)
         if (!t->is_write && placed == places && placed < ROUTER_PLACED_RUN_MAX) {
             places += count_places(run);
         }
-        if (t->is_write ? room_of(t->route) == 0 : placed == places) {
+        if (t->is_write ? !has_sequence(t) : placed == places) {
             return;
         }
         placed += t->is_write ? 0 : 1;
@@ -316,7 +318,7 @@ static void take_reads(struct run *run, struct router_pipeline *pipeline)
     do {
         take(run);
     } while (run->count < pipeline->reads_max && joins(run, false) &&
-             !run->next->subrequest->is_write);
+             !run->next->subrequest->is_write && (!pipeline->is_paused || run->next->is_renewal));
     if (pipeline->reads_max <= ROUTER_RUN_READS_MAX / 2) {
         pipeline->reads_max *= 2;
     }
@@ -405,7 +407,7 @@ enum round_kind round_choose(struct router *r, struct router_pipeline *pipeline,
     }
     ensure(first->subrequest != NULL);
     for (const struct router_subrequest *t = first->subrequest; t != NULL; t = t->next_part) {
-        if (t->is_write && (router_window_room(t->route) == 0 || router_window_holds(t))) {
+        if (t->is_write && (!has_sequence(t) || router_window_holds(t))) {
             out->full = t->route;
             return ROUND_BLOCKED;
         }

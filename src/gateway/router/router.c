@@ -37,13 +37,18 @@ static void create_peers(struct router *r)
     for (uint32_t node = 0; node <= PEER_NODES_MAX; node++) {
         struct router_peer *peer = &r->peer_table[node];
         peer->node = node;
-        list_init(&peer->staged);
-        list_init(&peer->staged_link);
-        list_init(&peer->replies_link);
-        list_init(&peer->lost_link);
-        buf_init(&peer->lost, BUF_UNBOUNDED);
-        buf_init(&peer->requests, BUF_UNBOUNDED); /* bounded by ROUTER_MESSAGE_BYTES */
-        buf_init(&peer->replies, BUF_UNBOUNDED);
+        for (unsigned i = 0; i < TRACK_COUNT; i++) {
+            struct router_track *track = &peer->tracks[i];
+            track->peer = peer;
+            track->class = router_classes[i];
+            list_init(&track->staged);
+            list_init(&track->staged_link);
+            list_init(&track->replies_link);
+            list_init(&track->lost_link);
+            buf_init(&track->lost, BUF_UNBOUNDED);
+            buf_init(&track->requests, BUF_UNBOUNDED); /* bounded by ROUTER_MESSAGE_BYTES */
+            buf_init(&track->replies, BUF_UNBOUNDED);
+        }
     }
 }
 
@@ -64,13 +69,27 @@ struct router *router_create(struct env *env,
     r->tick.cb = on_tick;
     r->wake.cb = env_timer_do_nothing;
     struct list *lists[] = {
-        &r->dirty,          &r->lingering,        &r->resting,
-        &r->cold,           &r->waiting_routes,   &r->staged_peers,
-        &r->replying_peers, &r->in_flight,        &r->failed,
-        &r->turned_away,    &r->deadlines,        &r->unsettled,
-        &r->finished,       &r->all_subrequests,  &r->batches,
-        &r->served,         &r->free_subrequests, &r->free_batches,
-        &r->free_served,    &r->losing_peers,     &r->window_blocked,
+        &r->dirty,
+        &r->lingering,
+        &r->resting,
+        &r->cold,
+        &r->waiting_routes,
+        &r->staged_tracks,
+        &r->replying_tracks,
+        &r->in_flight,
+        &r->failed,
+        &r->turned_away,
+        &r->deadlines,
+        &r->unsettled,
+        &r->finished,
+        &r->all_subrequests,
+        &r->batches,
+        &r->served,
+        &r->free_subrequests,
+        &r->free_batches,
+        &r->free_served,
+        &r->losing_tracks,
+        &r->window_blocked,
         &r->continuing,
     };
     for (size_t i = 0; i < COUNT_OF(lists); i++) {
@@ -119,9 +138,12 @@ void router_destroy(struct router *r)
     }
     router_serve_destroy(r);
     for (uint32_t node = 0; node <= PEER_NODES_MAX; node++) {
-        buf_deinit(&r->peer_table[node].requests);
-        buf_deinit(&r->peer_table[node].replies);
-        buf_deinit(&r->peer_table[node].lost);
+        for (unsigned i = 0; i < TRACK_COUNT; i++) {
+            struct router_track *track = &r->peer_table[node].tracks[i];
+            buf_deinit(&track->requests);
+            buf_deinit(&track->replies);
+            buf_deinit(&track->lost);
+        }
     }
     mem_free(r->peer_table);
     mem_free(r->routes);
@@ -540,34 +562,35 @@ static bool has_work(const struct router *r)
     return false;
 }
 
-void router_drop_replies(struct router *r, struct router_peer *peer)
+void router_drop_replies(struct router *r, struct router_track *track)
 {
-    list_remove(&peer->replies_link);
-    r->memory -= peer->replies.size;
-    buf_clear(&peer->replies, ROUTER_MESSAGE_BYTES);
+    list_remove(&track->replies_link);
+    r->memory -= track->replies.size;
+    buf_clear(&track->replies, ROUTER_MESSAGE_BYTES);
 }
 
-void router_send_replies(struct router *r, struct router_peer *peer)
+void router_send_replies(struct router *r, struct router_track *track)
 {
-    struct bytes message = buf_bytes(&peer->replies);
-    if (!peers_send(r->peers, peer->node, PEER_BULK, &message, 1)) {
+    struct bytes message = buf_bytes(&track->replies);
+    if (!peers_send(r->peers, track->peer->node, track->class, &message, 1)) {
         reached("router: replies dropped");
         struct forward_reader reader;
         struct forward_reply reply;
         enum status status = forward_replies_read(message, &reader);
         while (status == STATUS_OK && forward_next_reply(&reader, &reply)) {
-            router_lose_reply(r, peer, PEER_BULK, reply);
+            router_lose_reply(r, track, track->class, reply);
         }
     }
-    router_drop_replies(r, peer);
+    router_drop_replies(r, track);
 }
 
 void router_flush_replies(struct router *r)
 {
     router_send_lost(r);
-    while (!list_is_empty(&r->replying_peers)) {
-        router_send_replies(r,
-                            container_of(r->replying_peers.next, struct router_peer, replies_link));
+    while (!list_is_empty(&r->replying_tracks)) {
+        router_send_replies(
+            r,
+            container_of(r->replying_tracks.next, struct router_track, replies_link));
     }
     list_move_all(&r->dirty, &r->resting);
     if (has_work(r)) {
@@ -583,8 +606,21 @@ void router_wake(struct router *r)
     }
 }
 
+/* The leader owes a verdict (ROUTER-30), so a patient client loses nothing by waiting for it. */
+static bool awaits_leader(const struct router *r, const struct router_request *request)
+{
+    const struct router_batch *b = request->subrequest->batch;
+    return b != NULL && b->state != BATCH_STATE_WAITING && !request->pipeline->is_dropped &&
+           b->target == router_leader_of(r, b->route->group) &&
+           (b->target == r->options.node || router_hears(r, b->target)) &&
+           env_now_us(r->env) - request->submitted_us < ROUTER_CONGESTED_MS_MAX * MS_US;
+}
+
 static bool is_delay_excused(const struct router *r, const struct router_request *request)
 {
+    if (request->pipeline->is_patient && awaits_leader(r, request)) {
+        return true;
+    }
     for (const struct router_subrequest *t = request->subrequest; t != NULL; t = t->next_part) {
         if (!router_excuses_delay(r, t->route->group, request->submitted_us)) {
             return false;

@@ -101,7 +101,8 @@ struct router_pipeline {
     uint16_t join_failures; /* JOINED rounds in a row of which nothing was executed */
     /* If not NULL, the lent requests travel in this pipeline, which is dropped with this one. */
     struct router_pipeline *proxy;
-    bool is_lingering;        /* dirty_link is in router.lingering */
+    bool is_patient;   /* The owner may set this: what a living leader has does not time out. */
+    bool is_lingering; /* dirty_link is in router.lingering */
     uint64_t leisure_from_us; /* From then on its next renewal may linger; 0 before the first. */
 };
 void router_pipeline_init(struct router_pipeline *pipeline);
@@ -138,6 +139,7 @@ struct router_request {
     uint32_t groups_seen;
     bool keeps_args;       /* `args` stay valid until done(), which allows a read to be a rider. */
     bool is_by_key;        /* With router_submit, it needs only the order of its key (ROUTER-24). */
+    bool is_renewal;       /* A lease depends on it, and its reply is short (ROUTER-33). */
     uint64_t arrived_us;   /* the present time, or 0 to have the router read the clock */
     bool is_reading;       /* for a barrier: wait while the pipeline is paused, as reads do */
     bool has_baseline;     /* for a read that is alone in its pipeline: set is_unchanged */
@@ -258,7 +260,7 @@ bool router_is_heard(const struct router *r, uint32_t group);
 
 /*
  * Pauses or resumes a pipeline whose client is not reading replies. While it is paused, no run of
- * reads and no reading barrier starts. Writes, and reads already sent, continue.
+ * reads and no reading barrier starts. Writes, renewals and reads already sent continue.
  */
 void router_pipeline_pause(struct router *r, struct router_pipeline *pipeline, bool is_paused);
 /* Returns true during a span or a round by key, whose groups answer one after the other. */

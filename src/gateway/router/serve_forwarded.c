@@ -11,14 +11,14 @@
 struct served {
     struct list link; /* in router.served, or in router.free_served */
     struct router *router;
-    struct router_peer *peer;
+    struct router_track *track;
     struct route *route;
     uint64_t correlation_id;
     uint32_t item;
     uint32_t start_number; /* start number of the requesting node */
     bool wants_versions;
     bool is_part;
-    uint64_t charged;      /* Invariant: the peer's served_bytes include it. */
+    uint64_t charged;      /* Invariant: the track's served_bytes include it. */
     struct shared *memory; /* the message taken over for a large command, or NULL */
     struct buf bytes;      /* a copy of the command if `memory` is NULL */
     struct buf reply;
@@ -96,54 +96,55 @@ static bool is_late(struct router *r, struct router_peer *peer, const struct for
 
 /* Sends a reply in its own message. */
 static void send_late(struct router *r,
-                      struct router_peer *peer,
+                      struct router_track *track,
                       const struct forward_reply *reply,
                       struct buf *memory)
 {
     struct buf message = buf_empty(BUF_UNBOUNDED);
-    forward_replies_start(&message, peer->start_number);
+    forward_replies_start(&message, track->peer->start_number);
     forward_reply_head_append(&message, reply);
     struct bytes head = buf_bytes(&message);
     bool is_sent = false;
     if (reply->reply.size >= ROUTER_LARGE_BYTES) {
         struct shared *shared = shared_create(memory);
-        is_sent = peers_send_shared(r->peers, peer->node, PEER_LARGE, head, reply->reply, shared);
+        is_sent =
+            peers_send_shared(r->peers, track->peer->node, PEER_LARGE, head, reply->reply, shared);
         shared_unref(shared);
     } else {
         struct bytes parts[2] = {head, reply->reply};
-        is_sent = peers_send(r->peers, peer->node, PEER_LARGE, parts, 2);
+        is_sent = peers_send(r->peers, track->peer->node, PEER_LARGE, parts, 2);
     }
     if (!is_sent) {
         reached("router: large reply dropped");
-        router_lose_reply(r, peer, PEER_LARGE, *reply);
+        router_lose_reply(r, track, PEER_LARGE, *reply);
     }
     buf_deinit(&message);
 }
 
 /* `memory` contains the reply and may be taken over if the reply is large. */
 static void append_reply(struct router *r,
-                         struct router_peer *peer,
+                         struct router_track *track,
                          uint32_t start_number,
                          const struct forward_reply *reply,
                          struct buf *memory)
 {
-    if (peer->start_number != start_number) {
+    if (track->peer->start_number != start_number) {
         reached("router: reply for an earlier start");
         return;
     }
-    if (is_late(r, peer, reply)) {
-        send_late(r, peer, reply, memory);
+    if (is_late(r, track->peer, reply)) {
+        send_late(r, track, reply, memory);
         return;
     }
-    size_t before = peer->replies.size;
+    size_t before = track->replies.size;
     if (before == 0) {
-        forward_replies_start(&peer->replies, start_number);
-        list_append(&r->replying_peers, &peer->replies_link);
+        forward_replies_start(&track->replies, start_number);
+        list_append(&r->replying_tracks, &track->replies_link);
     }
-    forward_reply_append(&peer->replies, reply);
-    r->memory += peer->replies.size - before;
-    if (peer->replies.size >= ROUTER_MESSAGE_BYTES) {
-        router_send_replies(r, peer);
+    forward_reply_append(&track->replies, reply);
+    r->memory += track->replies.size - before;
+    if (track->replies.size >= ROUTER_MESSAGE_BYTES) {
+        router_send_replies(r, track);
     }
 }
 
@@ -178,13 +179,13 @@ static void refuse(struct router *r,
                     batch->correlation_id,
                     verdict == FORWARD_NO_SPACE);
     }
-    append_reply(r, peer, peer->start_number, &reply, NULL);
+    append_reply(r, &peer->tracks[batch->track], peer->start_number, &reply, NULL);
 }
 
 /* Large and small commands have separate counters, so that large ones cannot crowd out the rest. */
-static uint64_t *served_bytes(struct router_peer *peer, size_t command_size)
+static uint64_t *served_bytes(struct router_track *track, size_t command_size)
 {
-    return &peer->served_bytes[command_size >= ROUTER_LARGE_BYTES ? 1 : 0];
+    return &track->served_bytes[command_size >= ROUTER_LARGE_BYTES ? 1 : 0];
 }
 
 static void on_served(struct shard_request *shard, enum shard_verdict verdict)
@@ -194,8 +195,8 @@ static void on_served(struct shard_request *shard, enum shard_verdict verdict)
     if (verdict != SHARD_DONE) {
         r->has_served_no_space = r->has_served_no_space || verdict == SHARD_NO_SPACE;
         r->has_served_failed = r->has_served_failed || verdict != SHARD_MOVED;
-        if (s->is_part && s->start_number == s->peer->start_number) {
-            note_broken(broken_of(s->peer, s->route->group),
+        if (s->is_part && s->start_number == s->track->peer->start_number) {
+            note_broken(broken_of(s->track->peer, s->route->group),
                         s->correlation_id,
                         verdict == SHARD_NO_SPACE);
         }
@@ -220,9 +221,9 @@ static void on_served(struct shard_request *shard, enum shard_verdict verdict)
         reply.changed_at = shard->changed_at;
         reply.operations = shard_operations(s->route->where->shard);
     }
-    append_reply(r, s->peer, s->start_number, &reply, &s->reply);
+    append_reply(r, s->track, s->start_number, &reply, &s->reply);
     r->memory -= s->charged;
-    *served_bytes(s->peer, s->charged - sizeof *s) -= s->charged;
+    *served_bytes(s->track, s->charged - sizeof *s) -= s->charged;
     served_release(r, s);
 }
 
@@ -266,7 +267,8 @@ static bool serve_command(struct router *r,
         reached("router: asked for a group of others");
         return false;
     }
-    uint64_t served = *served_bytes(peer, command.size);
+    struct router_track *track = &peer->tracks[batch->track];
+    uint64_t served = *served_bytes(track, command.size);
     if (served > 0 && served + command.size > ROUTER_SERVED_BYTES_MAX) {
         reached("router: too many requests of one peer");
         return false;
@@ -278,7 +280,7 @@ static bool serve_command(struct router *r,
     struct served *s = served_create(r);
     list_append(&r->served, &s->link);
     s->router = r;
-    s->peer = peer;
+    s->track = track;
     s->route = &r->routes[batch->group];
     s->correlation_id = batch->correlation_id;
     s->item = item;
@@ -300,7 +302,7 @@ static bool serve_command(struct router *r,
     }
     r->stats->requests_served++;
     r->memory += s->charged;
-    *served_bytes(peer, command.size) += s->charged;
+    *served_bytes(track, command.size) += s->charged;
     shard_submit(shard, &s->shard); /* may release s */
     return true;
 }
@@ -321,7 +323,7 @@ static void serve_batch(struct router *r,
     const struct router_broken *broken = broken_of(peer, batch->group);
     bool is_refused = batch->first_item > 0 && (batch->correlation_id <= broken->correlation_id ||
                                                 batch->correlation_id < peer->begun_min);
-    if (batch->first_item == 0) {
+    if (batch->first_item == 0 && batch->track == TRACK_DATA) {
         peer->begun_min = MIN(peer->begun_min, batch->correlation_id);
     }
     r->has_served_no_space =
@@ -342,7 +344,9 @@ void router_serve(struct router *r, uint32_t node, struct forward_reader *reader
 {
     struct router_peer *peer = &r->peer_table[node];
     if (peer->start_number != reader->start_number) {
-        router_drop_replies(r, peer); /* the process that asked for them is dead */
+        for (unsigned i = 0; i < TRACK_COUNT; i++) {
+            router_drop_replies(r, &peer->tracks[i]); /* the process that asked for them is dead */
+        }
         router_forget_lost(peer);
         peer->begun_min = UINT64_MAX;
         memset(peer->broken, 0, sizeof peer->broken);
@@ -364,6 +368,6 @@ void router_served_check(const struct router *r)
 {
     list_each(link, &r->served) {
         const struct served *s = container_of(link, struct served, link);
-        ensure(s->charged <= *served_bytes(s->peer, s->charged - sizeof *s));
+        ensure(s->charged <= *served_bytes(s->track, s->charged - sizeof *s));
     }
 }

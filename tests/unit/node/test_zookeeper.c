@@ -60,11 +60,20 @@ static void stop(struct world *w)
     world_stop(w);
 }
 
+static void ignore(struct router_request *request)
+{
+    (void)request;
+}
+
 static void hold_renewals(struct world *w, bool are_held)
 {
-    router_pipeline_pause(w->node->router,
-                          &w->node->front.zookeeper->renewals.call.pipeline,
-                          are_held);
+    static struct router_request barrier = {.done = ignore};
+    barrier.pipeline = &w->node->front.zookeeper->renewals.call.pipeline;
+    if (are_held) {
+        router_submit_barrier(w->node->router, &barrier);
+    } else {
+        router_end_barrier(w->node->router, &barrier);
+    }
     settle(w);
 }
 

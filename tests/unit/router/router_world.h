@@ -389,7 +389,7 @@ bool peers_send(struct peers *p,
                 size_t part_count)
 {
     ensure(number <= NODES && (class == PEER_BULK || p->level >= LEVEL_FRAGMENTS));
-    if (!p->is_connected[number] || p->is_full[number]) {
+    if (!p->is_connected[number] || (p->is_full[number] && class < PEER_COORDINATION)) {
         fake_env_note(&the_world->env, "cannot send to %u", number);
         return false;
     }
@@ -398,7 +398,7 @@ bool peers_send(struct peers *p,
     for (size_t i = 0; i < part_count; i++) {
         buf_append_bytes(&whole, parts[i]);
     }
-    const char *how = class == PEER_LARGE ? "large " : "";
+    const char *how = class == PEER_LARGE ? "large " : class == PEER_RENEWALS ? "renewal " : "";
     if (whole.data[0] == MESSAGE_REQUESTS) {
         note_requests(how, number, buf_bytes(&whole));
     } else {

@@ -330,7 +330,7 @@ TEST(pause_keeps_reads)
     world_stop(&w);
 }
 
-#define FILLERS (CLIENT_SESSION_WINDOW - 2u)
+#define FILLERS (CLIENT_SESSION_WINDOW / 4 * 3 - 2u)
 
 /* A write at watermark + CLIENT_SESSION_WINDOW would never execute, so it is window-blocked. */
 TEST(window_holds_back)
@@ -353,10 +353,10 @@ TEST(window_holds_back)
     CHECK_EVENTS(&w, "done incr c: :1\n");
     done(&w, 2, 1, 0, "+OK\r\n");
     turn(&w);
-    CHECK_EVENTS(&w, "done set c first: +OK\nto 2: t8 g2 set c held #65536/2\n");
+    CHECK_EVENTS(&w, "done set c first: +OK\nto 2: t8 g2 set c held #49152/2\n");
     submit(&w, &a[2], 0, "set c next");
     turn(&w);
-    CHECK_EVENTS(&w, "to 2: t9 g2 set c next #65537/2\n");
+    CHECK_EVENTS(&w, "to 2: t9 g2 set c next #49153/2\n");
     done(&w, 2, 8, 0, "+OK\r\n");
     done(&w, 2, 9, 0, "+OK\r\n");
     advance(&w, TIMEOUT_MS);
@@ -385,7 +385,7 @@ LONG_TEST(window_empties_in_time)
     fake_env_advance(&w.env, TIMEOUT_MS);
     fake_env_forget(&w.env);
     turn(&w);
-    CHECK_EVENTS(&w, "to 2: t7 g2 set c held #65536/65535\n");
+    CHECK_EVENTS(&w, "to 2: t7 g2 set c held #49152/49151\n");
     done(&w, 2, 7, 0, "+OK\r\n");
     ask_end(a, 1);
     ask_end(fillers, FILLERS + 1);

@@ -195,7 +195,7 @@ TEST(groups_of_others)
     const struct sent c[] = {{"set d 1", 1, 0}, {"set d 2", 2, 0}};
     ask_batch(&w, 3, 1, c, 2);
     ask_batch(&w, GROUPS + 1, 2, c, 1);
-    ask_batch(&w, UINT32_MAX >> 4, 3, c, 1);
+    ask_batch(&w, UINT32_MAX >> 6, 3, c, 1);
     turn(&w);
     CHECK_EVENTS(&w,
                  "reply to 2/5: t1.0 refused leader 0 \n"

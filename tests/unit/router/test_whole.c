@@ -159,7 +159,7 @@ TEST(given_up_though_one_group_executed_it)
     world_stop(&w);
 }
 
-#define FILLERS (CLIENT_SESSION_WINDOW - 1u)
+#define FILLERS (CLIENT_SESSION_WINDOW / 4 * 3 - 1u)
 
 /* One of the groups has no room for another sequence: none of the parts starts. */
 TEST(a_full_window_holds_back_all_parts)
