@@ -58,12 +58,29 @@ static bool is_stuck(const struct connection *c)
     return c->is_stuck && (connection_has_unrun_input(c) || c->zk != NULL) && is_unprotected(c);
 }
 
+/* Small clients with leases are spared, unless there are so many that they are the cause. */
+static bool spares_holders(const struct front *f)
+{
+    uint64_t held = 0;
+    list_each(link, &f->server->active) {
+        const struct connection *c = connection_of_active(link);
+        held += connection_is_small_holder(c) ? c->session.memory : 0;
+    }
+    return held < front_budget(f) / 2;
+}
+
+static bool is_spared(const struct connection *c, bool spares)
+{
+    return spares && !c->is_stuck && connection_is_small_holder(c);
+}
+
 static struct connection *find_largest(struct front *f, connection_is_fn may_go)
 {
     struct connection *largest = NULL;
+    bool spares = spares_holders(f);
     list_each(link, &f->server->sessions) {
         struct connection *c = connection_of(link);
-        if (!c->session.is_closing && may_go(c) &&
+        if (!c->session.is_closing && may_go(c) && !is_spared(c, spares) &&
             (largest == NULL || c->session.memory > largest->session.memory)) {
             largest = c;
         }
@@ -112,6 +129,7 @@ static void evict(struct front *f, struct connection *largest, connection_is_fn 
 {
     uint64_t wanted = enough_memory(f);
     uint64_t half = largest->session.memory / 2;
+    bool spares = spares_holders(f);
     log_exhausted(f, largest);
     connection_evict(largest);
     uint64_t staying = staying_memory(f);
@@ -120,7 +138,8 @@ static void evict(struct front *f, struct connection *largest, connection_is_fn 
         if (staying <= wanted || half == 0) {
             break;
         }
-        if (!c->session.is_gone && c->session.memory >= half && may_go(c)) {
+        if (!c->session.is_gone && c->session.memory >= half && may_go(c) &&
+            !is_spared(c, spares)) {
             staying -= c->session.memory;
             connection_evict(c);
         }
@@ -215,7 +234,9 @@ void front_check_budget(struct front *f)
     } else if (held <= front_budget(f) / 8 * RESUME_EIGHTHS) {
         f->is_over_budget = false;
     }
-    if (f->is_over_budget != was_over_budget || f->is_above_max != was_above_max) {
+    bool has_other_reserves = f->is_over_budget && front_reserves_have_changed(f);
+    if (has_other_reserves || f->is_over_budget != was_over_budget ||
+        f->is_above_max != was_above_max) {
         pause_or_resume_all(f);
     }
     if (f->is_over_budget && !was_over_budget) {

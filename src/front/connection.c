@@ -15,6 +15,9 @@ static void count_memory(struct connection *c)
 {
     uint64_t own = c->zk != NULL ? zk_client_memory(c->zk) : resp_parser_memory(&c->parser);
     session_count_memory(&c->session, c->input.memory + c->output.memory + c->sending_bytes + own);
+    if (c->zk != NULL || c->has_charges) {
+        connection_count_charges(c);
+    }
 }
 
 void connection_trim(struct connection *c)
@@ -45,8 +48,9 @@ void connection_update_pause(struct connection *c)
     /* reply_bytes does not count: those replies may be waiting for a read that this would pause. */
     uint64_t held = output_waiting(&c->output);
     held += c->zk != NULL && zk_awaits_feed(c->zk) ? c->session.reply_bytes : 0;
+    bool lacks_memory = (f->is_over_budget && held > 0) || f->is_above_max;
     bool must_pause =
-        held >= LIMIT_OUTPUT_PAUSE_BYTES || (f->is_over_budget && held > 0) || f->is_above_max;
+        held >= LIMIT_OUTPUT_PAUSE_BYTES || (lacks_memory && !connection_is_within_reserve(c));
     must_pause = must_pause && !c->session.is_gone;
     if (must_pause != c->session.pipeline.is_paused) {
         reached("server: reads wait until replies are taken");
@@ -117,12 +121,20 @@ void connection_flush(struct connection *c)
 
 /* ---- input ----------------------------------------------------------------------------------- */
 
+static bool is_ready(const struct connection *c)
+{
+    return session_is_ready(&c->session) &&
+           output_waiting(&c->output) + c->session.reply_bytes < LIMIT_OUTPUT_PAUSE_BYTES;
+}
+
+static bool has_memory(const struct front *f)
+{
+    return !f->is_over_budget && server_memory(f->server) <= front_budget(f);
+}
+
 static bool can_take_more(const struct connection *c)
 {
-    const struct front *f = c->front;
-    return session_is_ready(&c->session) && !f->is_over_budget &&
-           output_waiting(&c->output) + c->session.reply_bytes < LIMIT_OUTPUT_PAUSE_BYTES &&
-           server_memory(f->server) <= front_budget(f);
+    return is_ready(c) && (has_memory(c->front) || connection_passes_budget(c));
 }
 
 bool connection_has_work(const struct connection *c)
@@ -168,12 +180,27 @@ static bool take_next(struct connection *c)
     return c->zk != NULL ? zk_take_next(c->zk) : resp_take_next(c);
 }
 
+/* Works like take_next. The router's copy of a request counts towards the reserve too. */
+static bool take_over_budget(struct connection *c)
+{
+    size_t before = c->input.size;
+    if (!connection_passes_budget(c) || !take_next(c)) {
+        return false;
+    }
+    if (c->zk != NULL) {
+        c->zk->priority_bytes += before - c->input.size;
+        count_memory(c);
+    }
+    return true;
+}
+
 void connection_take_input(struct connection *c)
 {
     if (connection_has_unrun_input(c)) {
         c->session.taken_us = env_now_us(c->front->env);
     }
-    while (connection_has_unrun_input(c) && can_take_more(c) && take_next(c)) {
+    while (connection_has_unrun_input(c) && is_ready(c) &&
+           (has_memory(c->front) ? take_next(c) : take_over_budget(c))) {
     }
     if (c->session.is_closing) {
         return; /* a command closed the connection and freed its input */
@@ -267,8 +294,9 @@ static void on_answered(struct session *session)
     connection_hurry(c);
     count_memory(c);
     uint64_t held = output_waiting(&c->output) + session->reply_bytes;
-    bool is_too_much = held > LIMIT_OUTPUT_BYTES ||
-                       (held > LIMIT_OUTPUT_PAUSE_BYTES && server_memory(s) > server_memory_max(s));
+    bool is_too_much = held > LIMIT_OUTPUT_BYTES || (held > LIMIT_OUTPUT_PAUSE_BYTES &&
+                                                     server_memory(s) > server_memory_max(s) &&
+                                                     !connection_is_within_reserve(c));
     if (is_too_much && !session->is_closing && !session->is_cut && session->request_count > 0) {
         reached("server: output overflow");
         s->stats->output_overflows++;
@@ -353,6 +381,7 @@ static void destroy(struct session *session)
         c->front->idle_next = session->link.next;
     }
     c->front->beyond_count -= c->is_beyond ? 1 : 0;
+    connection_clear_charges(c);
     session_deinit(session);
     resp_parser_deinit(&c->parser);
     input_clear(&c->input);
@@ -365,6 +394,7 @@ const struct session_front connection_front = {
     .answered = on_answered,
     .push = on_push,
     .unsent = unsent,
+    .passes_turn = connection_passes_turn,
     .measure = measure,
     .give = give,
     .close = on_close,
@@ -389,9 +419,15 @@ static void on_read(struct env_conn *conn, struct bytes bytes)
     c->session.client.active_us = started_us;
     connection_hurry(c);
     input_append(&c->input, bytes);
+    if (f->is_over_budget) {
+        connection_charge_input(c, bytes.size);
+    }
     c->outlined = (struct resp_outlined){.outline = conn->outline, .input_left = bytes.size};
     connection_take_input(c);
     c->outlined = (struct resp_outlined){0};
+    if (c->zk != NULL) {
+        zk_pings_note_input(c->zk, started_us);
+    }
     stat_stage_add(&f->server->stats->stage_parse, env_now_us(f->env) - started_us);
     session_mark_dirty(&c->session);
 }

@@ -32,13 +32,15 @@ struct connection {
     uint64_t stuck_bytes;   /* undrained bytes at the last check for stuck clients */
     uint64_t evicted_us;    /* time of eviction, if is_evicted */
     enum urgency urgency;   /* Invariant: it is not high while the session is dormant. */
-    bool is_in_pipeline;    /* there was more input behind the last command */
-    bool is_paused;         /* the socket is not read */
-    bool is_sending;        /* env_conn_write returned false: wait for drained() */
-    bool is_stuck;          /* the client reads nothing, perhaps until it has written everything */
-    bool is_evicted;        /* used too much memory; gets an error and is closed */
-    bool is_spare;          /* It is in front.spares. */
-    bool is_beyond;         /* It does not count as a client: it is there, or was closed there. */
+    uint32_t charges[RESERVE_COUNT];
+    bool has_charges;    /* Some of its input may be charged to a reserve. */
+    bool is_in_pipeline; /* there was more input behind the last command */
+    bool is_paused;      /* the socket is not read */
+    bool is_sending;     /* env_conn_write returned false: wait for drained() */
+    bool is_stuck;       /* the client reads nothing, perhaps until it has written everything */
+    bool is_evicted;     /* used too much memory; gets an error and is closed */
+    bool is_spare;       /* It is in front.spares. */
+    bool is_beyond;      /* It does not count as a client: it is there, or was closed there. */
     bool
         is_special; /* It has been there, or is in Cluster mode; one test spares the others both. */
     char local[];   /* the address at which it came in */
@@ -146,6 +148,24 @@ MUST_CHECK enum status front_listen(struct front *f, struct error *error);
 bool connection_may_read_ahead(const struct connection *c);
 /* Schedules a check for clients that do not read their replies, or are blocked and not read. */
 void front_start_stuck_check(struct front *f);
+
+/* reserve.c */
+/* Returns true if a reserve has been used up, or has got room again, since the last call. */
+bool front_reserves_have_changed(struct front *f);
+/* Call the first for what is read over the budget, and the second after memory has been counted. */
+void connection_charge_input(struct connection *c, size_t bytes);
+void connection_count_charges(struct connection *c);
+void connection_clear_charges(struct connection *c);
+/* Returns true for a connection of ZooKeeper while the memory of other clients does not matter. */
+bool connection_is_within_reserve(const struct connection *c);
+/* Returns whether the next request may start over the budget, or be read if it has not come. */
+bool connection_passes_budget(const struct connection *c);
+/* Implements session_front.passes_turn. */
+bool connection_passes_turn(struct session *session);
+/* Returns whether the socket is read although its requests wait. */
+bool connection_listens_for_pings(const struct connection *c);
+/* Returns true if evicting the client would free little, and might cost it a lease. */
+bool connection_is_small_holder(const struct connection *c);
 
 /* idle.c */
 /* Watches for idle connections from now on, if a timeout is set. */

@@ -17,6 +17,7 @@ enum status front_start(struct front *f,
     f->server = server;
     f->options = *options;
     list_init(&f->unflushed);
+    list_init(&f->holders);
     list_init(&f->corked);
     list_init(&f->background);
     if (f->options.active_max == 0) {
@@ -61,11 +62,33 @@ static unsigned flush_one(struct connection *c, struct list *flushed)
     return writes;
 }
 
+/* While sockets queue for their writes, clients with leases get up to half (SERVER-29). */
+static unsigned flush_holders(struct front *f, struct list *flushed)
+{
+    unsigned writes = 0;
+    list_each_safe(link, &f->server->dirty) {
+        const struct connection *c = dirty_of(link);
+        if (c->session.has_leases && (c->urgency == URGENCY_HIGH || c->zk != NULL)) {
+            list_remove(link);
+            list_append(&f->holders, link);
+        }
+    }
+    while (writes < SERVER_TURN_WRITES / 2 && !list_is_empty(&f->holders)) {
+        writes += flush_one(dirty_of(list_take_first(&f->holders)), flushed);
+    }
+    return writes;
+}
+
 static void flush_some(struct front *f, struct list *flushed)
 {
     struct list *link = NULL;
     unsigned writes = 0;
     unsigned passed = 0;
+    if (list_is_empty(&f->unflushed)) {
+        list_move_all(&f->unflushed, &f->holders);
+    } else {
+        writes = flush_holders(f, flushed);
+    }
     list_move_all(&f->unflushed, &f->server->dirty);
     while (writes < SERVER_TURN_WRITES && (link = list_take_first(&f->unflushed)) != NULL) {
         struct connection *c = dirty_of(link);
@@ -86,11 +109,12 @@ void front_flush(struct front *f)
     unsigned count = 0;
     list_init(&flushed);
     flush_some(f, &flushed);
-    if (!list_is_empty(&f->unflushed) || !list_is_empty(&f->background) ||
-        !list_is_empty(&f->server->deferred)) {
+    if (!list_is_empty(&f->unflushed) || !list_is_empty(&f->holders) ||
+        !list_is_empty(&f->background) || !list_is_empty(&f->server->deferred)) {
         env_timer_start(f->env, &f->again, 0);
     }
     f->server->steps = 0;
+    f->reserves.turn_passes = 0;
     front_check_budget(f);
     front_start_idle_check(f);
     if (f->options.siblings != NULL) {

@@ -3,8 +3,8 @@
  * (gateway/session/session.h) as commands, and sends the replies. Each node has one.
  *
  * Memory used on behalf of clients (input, replies, proposals) counts against buffer_memory. Over
- * that budget no socket is read and no command starts. If that does not help, the connections that
- * use the most are evicted, once a second.
+ * that budget only what keeps leases alive is read and started. If that does not help, the
+ * connections that use the most are evicted, once a second.
  */
 #ifndef FRONT_FRONT_H
 #define FRONT_FRONT_H
@@ -79,6 +79,20 @@ struct front_room {
     bool has_grown; /* maxclients was raised since the last refusal. */
 };
 
+/* reserve.c says what these are for. */
+enum reserve {
+    RESERVE_TREE,
+    RESERVE_HOLDERS,
+    RESERVE_OTHERS,
+    RESERVE_COUNT,
+};
+
+struct front_reserves {
+    uint64_t used[RESERVE_COUNT]; /* Invariant: the sums of all connections' charges. */
+    bool had_room[RESERVE_COUNT]; /* at the last check over the budget */
+    uint32_t turn_passes;
+};
+
 struct front {
     struct zk_port *zookeeper; /* NULL unless the node listens for ZooKeeper's clients */
     /* private */
@@ -95,10 +109,12 @@ struct front {
     uint64_t refused_maxclients; /* the setting at the last refusal */
     struct env_timer spare_timer;
     struct list unflushed;  /* dirty connections for which earlier turns had no write left */
+    struct list holders;    /* those with leases, which do not queue behind them */
     struct list background; /* dirty connections whose clients wait for no reply */
     struct list *idle_next; /* The idle check goes on at this link of server.sessions; or NULL. */
     uint64_t memory_before; /* server_memory() when over_budget_timer was started */
     struct list corked;     /* connections that wait for the rest of a round, oldest first */
+    struct front_reserves reserves;
     uint64_t cork_ticks;
     struct env_timer cork_timer;
     struct env_timer over_budget_timer;
@@ -107,7 +123,7 @@ struct front {
     struct env_timer stuck_timer;
     struct env_timer again; /* forces a turn when there is work that no event will announce */
     bool is_out_of_time;    /* stopping has taken SERVER_STOP_LIMIT_MS */
-    bool is_over_budget;    /* over the memory budget: no socket is read */
+    bool is_over_budget;    /* over the memory budget: only the reserves are left */
     bool is_above_max;      /* over server_memory_max(): no read command starts */
 };
 

@@ -116,6 +116,18 @@ void input_append(struct input *in, struct bytes bytes)
 
 /* ---- consuming ------------------------------------------------------------------------------- */
 
+void input_copy(const struct input *in, struct buf *out)
+{
+    struct bytes next = input_front(in);
+    for (struct list *link = in->ahead.next;; link = link->next) {
+        buf_append(out, next.data, MIN(next.size, buf_room(out)));
+        if (link == &in->ahead || buf_room(out) == 0) {
+            return;
+        }
+        next = buf_bytes(&block_of(link)->bytes);
+    }
+}
+
 void input_take(struct input *in, size_t size)
 {
     ensure(size <= in->front.size - in->taken);

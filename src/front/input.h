@@ -39,6 +39,8 @@ static inline struct bytes input_front(const struct input *in)
     bool is_empty = in->front.size == in->taken; /* front.data may then be NULL */
     return bytes_of(is_empty ? NULL : in->front.data + in->taken, in->front.size - in->taken);
 }
+/* Appends as much of the input as `out` has room for. */
+void input_copy(const struct input *in, struct buf *out);
 /* Consumes size bytes from the front. */
 void input_take(struct input *in, size_t size);
 /* Consumes size bytes and hands over their memory, with at least INPUT_ROOM_BYTES of headroom. */

@@ -32,7 +32,8 @@ bool connection_may_read_ahead(const struct connection *c)
                       server_memory(f->server) <= front_budget(f) / 2;
     /* A blocked client is read like an idle one, or its end would go unnoticed (WAIT-6). */
     bool is_only_blocked = session_is_blocked(&c->session) && c->input.size == 0;
-    return !f->is_over_budget && (c->is_stuck || is_welcome || is_only_blocked);
+    return (!f->is_over_budget && (c->is_stuck || is_welcome || is_only_blocked)) ||
+           connection_listens_for_pings(c);
 }
 
 static void look_at(struct connection *c, uint64_t now_us)

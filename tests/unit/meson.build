@@ -253,7 +253,7 @@ unit_tests = {
     'doctor': ['diagnosis'],
     'recovery': ['message', 'plan'],
     'rescue': ['choice', 'ledger', 'order', 'verdict'],
-    'node': ['map_exchange', 'rebuild', 'zookeeper'],
+    'node': ['map_exchange', 'priority', 'rebuild', 'zookeeper'],
     'client': ['errors', 'retry', 'window'],
     'backup': ['chain', 'reader'],
     'migrate': ['export', 'import', 'rdb_file'],

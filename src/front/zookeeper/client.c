@@ -81,7 +81,8 @@ static void on_event(struct watcher *w, struct bytes packet)
     if (z->failure != NULL || c->session.is_cut) {
         return;
     }
-    if (c->output.size > LIMIT_OUTPUT_BYTES || s->memory > server_memory_max(s)) {
+    if (c->output.size > LIMIT_OUTPUT_BYTES ||
+        (s->memory > server_memory_max(s) && !connection_is_within_reserve(c))) {
         s->stats->output_overflows++;
         z->failure = "too many events are unread";
         session_note_failure(&c->session,
@@ -164,6 +165,8 @@ bool zk_client_attach(struct zk_client *z, const struct zk_grant *grant)
         return false;
     }
     z->phase = ZK_PHASE_ATTACHED;
+    z->connection->session.has_leases = true;
+    z->connection->session.pipeline.is_patient = true; /* A timeout would end the connection. */
     z->search.is_open = session_is_stranger(&z->connection->session);
     watcher_init(&z->watcher, z->port->watches, &watcher_events);
     zk_port_attach(z->port, z);
@@ -176,6 +179,7 @@ void zk_client_closed(struct zk_client *z)
     z->port->connections--;
     env_timer_stop(z->port->server->env, &z->timer);
     env_timer_stop(z->port->server->env, &z->search.timer);
+    env_timer_stop(z->port->server->env, &z->pings.timer);
     list_remove(&z->renewal_link);
     zk_end_arrival(z);
     zk_port_detach(z->port, z);

@@ -55,6 +55,15 @@ struct zk_arrival {
     bool is_given; /* The router has taken it out of the input. */
 };
 
+/* This is the state of pings.c. */
+struct zk_pings {
+    struct env_timer timer;
+    uint64_t read_us; /* when the last input came */
+    uint32_t looks;   /* since the last reply that came in order */
+    uint32_t ahead;   /* So many of the next pings have had their replies. */
+    bool is_counted;  /* No ping has come since those. */
+};
+
 /* This is the state of logged_reads.c. */
 struct zk_logged_reads {
     uint32_t count;    /* among the requests */
@@ -107,6 +116,9 @@ struct zk_client {
     uint64_t writes_sent; /* numbers the writes and the logged reads (ZK-6) */
     uint64_t writes_done;
     struct zk_logged_reads logged;
+    struct zk_pings pings;
+    uint64_t priority_bytes; /* taken over the budget, since it last had no request */
+
     uint32_t routed;     /* requests that the router has */
     uint64_t kept_bytes; /* of all requests */
     struct zk_client_traffic traffic;
@@ -268,7 +280,15 @@ void zk_number_order(struct zk_client *z, struct zk_order *order);
 /* Sends all requests again. The first is a logged read that has failed, and none is under way. */
 void zk_repeat_requests(struct zk_client *z);
 
+/* pings.c */
+/* Call this after new input has been taken as far as possible. */
+void zk_pings_note_input(struct zk_client *z, uint64_t now_us);
+/* Call this once when it is a request's turn. If it returns true, that gets no reply. */
+bool zk_ping_was_answered(struct zk_client *z, const struct zk_request *r);
+
 /* replies.c */
+/* Appends the reply to a ping, ahead of those that are due. */
+void zk_write_ping_reply(struct zk_client *z);
 /* Gives the router a request that is new, or whose reply was void. */
 void zk_route(struct zk_request *r, const struct zk_order *order);
 /* These two add a request. The group answers the first, and this node the second. */

@@ -69,6 +69,12 @@ static void write_reply(struct zk_client *z,
     z->has_reply = true;
 }
 
+void zk_write_ping_reply(struct zk_client *z)
+{
+    struct zk_request ping = {.client = z, .xid = ZK_XID_PING};
+    write_reply(z, &ping, &(struct watcher_reply){.zxid = z->zxid});
+}
+
 static enum failure_cause cause_of(enum zk_verdict verdict)
 {
     switch (verdict) {
@@ -181,7 +187,9 @@ static bool deliver(struct zk_client *z, struct zk_request *r)
     struct watcher_reply reply = {z->zxid, r->error, buf_bytes(&r->reply)};
     struct zk_answer answer;
     if (r->verb == 0) {
-        write_reply(z, r, &reply);
+        if (!zk_ping_was_answered(z, r)) {
+            write_reply(z, r, &reply);
+        }
         return true;
     }
     if (r->verb == ZK_VERB_LOGGED_READ && (z->logged.must_repeat || may_repeat(r))) {
@@ -237,6 +245,7 @@ void zk_move_replies(struct zk_client *z)
         }
         session->reply_bytes -= r->reply.size;
         destroy(r);
+        z->pings.looks = 0;
         session_let_go(session);
     }
     if (session->request_count == count || !is_listening(session) || z->id == 0) {

@@ -541,7 +541,10 @@ bool session_take_turn(struct session *session)
         ensure(session->wait.cause == AWAIT_PLACE);
         session_wait_end(session, AWAIT_PLACE);
     }
-    if (session->server->steps >= SERVER_TURN_STEPS || tracker_must_wait(session->client.tracker)) {
+    const struct session_front *front = session->front;
+    if ((session->server->steps >= SERVER_TURN_STEPS &&
+         (front->passes_turn == NULL || !front->passes_turn(session))) ||
+        tracker_must_wait(session->client.tracker)) {
         session_wait_begin(session, AWAIT_TURN, NULL);
         return false;
     }

@@ -68,6 +68,7 @@ void session_lock(struct session_request *r,
 {
     struct session *session = r->session;
     struct server *s = session->server;
+    session->has_leases = true;
     r->lock = (struct locker_request){
         .resp = session->client.resp,
         .client = session->client.resp == 3 ? session->client.id : 0,

@@ -18,13 +18,20 @@ static bool postpone(struct session *session)
     return true;
 }
 
+/* Leases run on during a pause, so it must not hold their renewals back. */
+static bool renews_lease(const struct command *command)
+{
+    return command->policy == COMMAND_LOCKER &&
+           (command->form == LOCK_EXTEND || command->form == LOCK_KEEPALIVE);
+}
+
 bool session_pause_holds(struct session *session, const struct command *command)
 {
     bool writes = (command->flags & COMMAND_PAUSED_AS_WRITE) != 0 &&
                   (command->flags & COMMAND_SCRIPT) == 0 &&
                   !COMMAND_ID_IS_CUT(command->id); /* A cut is only logged like a write. */
     return (writes || (session->server->is_pausing_all && !session_passes_pause(command))) &&
-           postpone(session);
+           !renews_lease(command) && postpone(session);
 }
 
 /* This node's copy of a function may be old, so the leader is told that it must not write. */

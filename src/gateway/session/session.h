@@ -122,6 +122,7 @@ struct session {
     bool is_dormant;
     bool is_inquiry;       /* no client, and so in no list or figure of clients (inquiry.h) */
     bool is_foreign;       /* a ZooKeeper client (foreign.h) */
+    bool has_leases;       /* It has used named locks, or has a session of ZooKeeper. */
     bool is_cut;           /* a final error was queued; all further replies are dropped */
     bool has_ended;        /* the client has ended its input */
     bool is_gone;          /* closing, evicted or ended while blocked; no more commands start */
@@ -142,6 +143,8 @@ struct session_front {
     void (*push)(struct session *session, struct bytes frame);
     /* Returns how many bytes of replies and pushes the front still holds. */
     uint64_t (*unsent)(struct session *session);
+    /* Returns true if the next command starts although the turn has no steps left. Optional. */
+    bool (*passes_turn)(struct session *session);
     /* Sets the figures about input, output and memory in session->client. */
     void (*measure)(struct session *session);
     /* Hands over the memory that the arguments of a large command lie in (SERVER-22). */

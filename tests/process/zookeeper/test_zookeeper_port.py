@@ -117,8 +117,10 @@ def check_counted(client, path, count):
 
 
 def check_versions(replies, before):
-    versions = [reply.value and reply.value.version for reply in replies]
-    wanted = [None if i % 3 == 1 else before + 1 + i // 3 for i in range(len(replies))]
+    """Pings pass the others while those stand still, so they have no fixed places."""
+    check(all(reply.error == 0 for reply in replies), "an error in a pipeline")
+    versions = [reply.value.version for reply in replies if reply.value]
+    wanted = [before + 1 + i // 2 for i in range(len(versions))]
     check_eq(versions, wanted, "the versions that a pipeline sees")
 
 
@@ -237,7 +239,7 @@ def test_a_split_and_a_rolling_restart_lose_no_reply():
             pass
         check_versions(replies, before)
         client = zk.Client(following.zk_port, resume=client)
-        answered = (len(replies) + 2) // 3
+        answered = (sum(1 for reply in replies if reply.value) + 1) // 2
         check_eq(client.ok(zk.exists("/e")).version, before + answered, "the executed writes")
         check_eq(node.wait(), 0, "exit status")
         node.start()

@@ -218,6 +218,8 @@ TEST(dormant_sockets_are_paused_only_at_the_hard_limit)
     start();
     add_devices(FEW_DEVICES, true);
     server_set_memory_below(&s.server, front_budget(&s.front) + 1);
+    CHECK_EQ(take_turn(), 0u); /* They may still bring renewals. */
+    s.front.reserves.used[RESERVE_OTHERS] = front_budget(&s.front);
     CHECK_EQ(take_turn(), SERVER_ACTIVE_CONNECTIONS);
     server_set_memory_below(&s.server, server_memory_max(&s.server) + 1);
     CHECK_EQ(take_turn(), device_count - SERVER_ACTIVE_CONNECTIONS);

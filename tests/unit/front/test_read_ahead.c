@@ -321,6 +321,7 @@ TEST(who_connects_while_memory_is_briefly_short_is_served)
     s.server.options.buffer_memory = 8 * MIB;
     s.below.env.base.turn = NULL;
     server_set_memory_below(&s.server, 9 * MIB);
+    s.front.reserves.used[RESERVE_OTHERS] = MIB;
     buf_init(&a.got, KIB);
     a.conn = env_connect(&s.outside.base, SCENE_ADDRESS, &caller_events, &a);
     while (fake_net_step(&s.net)) {
@@ -351,9 +352,9 @@ TEST(unfinished_command_above_the_budget_is_refused)
     (void)env_conn_write(a.conn, buf_bytes(&part));
     buf_deinit(&part);
     settle(&s);
-    CHECK_SAYS(&b, "PING\r\n", ""); /* nobody is read */
+    CHECK_SAYS(&b, "UNWATCH\r\n", ""); /* It has no priority. */
     pass(&s, 1000);
-    CHECK_TEXT(heard(&b), "+PONG\r\n");
+    CHECK_TEXT(heard(&b), "+OK\r\n");
     const char *told = heard(&a);
     CHECK(strncmp(told, "+PONG\r\n-TRYAGAIN ", 17) == 0);
     CHECK(strstr(told, " were not executed\r\n") != NULL);
