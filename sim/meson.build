@@ -62,6 +62,9 @@ sim_lib = static_library(
         'checkers/znodes/packets.c',
         'checkers/znodes/tree.c',
         'checkers/znodes/watches.c',
+        'clients/backlog/loads.c',
+        'clients/backlog/lock_bystander.c',
+        'clients/backlog/zk_bystander.c',
         'clients/backup/backups.c',
         'clients/backup/relay.c',
         'clients/backup/restorer.c',
@@ -130,6 +133,8 @@ sim_lib = static_library(
         'faults/splits.c',
         'faults/transactions.c',
         'faults/txn_phases.c',
+        'machine/work.c',
+        'plans/backlog.c',
         'plans/backups.c',
         'plans/clocks.c',
         'plans/combined.c',
@@ -174,6 +179,7 @@ sim_lib = static_library(
 )
 sim_dep = declare_dependency(
     link_with: sim_lib,
+    link_args: ['-Wl,--wrap=command_run_named,--wrap=task_resume'],  # See machine/work.c.
     include_directories: root_inc,
     dependencies: [node_dep, backup_dep],
 )

@@ -362,6 +362,8 @@ static void change_members(struct run *r)
         run_cuts(r);
     } else if (r->plan.kind == PLAN_ZONES) {
         run_zones(r);
+    } else if (r->plan.kind == PLAN_BACKLOG) {
+        run_backlog(r);
     } else if (r->plan.story != STORY_NONE) {
         return; /* The story changes the members itself. */
     } else if (r->plan.scenario == SCENARIO_NONE) {

@@ -93,6 +93,8 @@ void run_restarts(struct run *r);
 void run_joins(struct run *r);
 /* Tells a story about where leaders and votes are (plans/zones.c). */
 void run_zones(struct run *r);
+/* Overloads the tree's group, and judges sessions and leases meanwhile (plans/backlog.c). */
+void run_backlog(struct run *r);
 /* Lets hosts, zones and pairs of nodes fail, from the founding on (plans/hosts_story.c). */
 void run_hosts(struct run *r);
 /* Takes the place of run_phases in the plan `volumes` (plans/volumes.c). */

@@ -193,6 +193,19 @@ PLANS = [
         quotas={"runs with znodes": {"znodes": 70, "holes": 1, "upgraded": 1, "*": 3}},
     ),
     Plan(
+        "backlog",
+        first(100),
+        sample=2,
+        checked=1,
+        sources=[
+            "src/shard/locks/",
+            "src/shard/writes/",
+            "src/front/zookeeper/renewals.c",
+            "sim/clients/backlog/",
+            "sim/plans/backlog.c",
+        ],
+    ),
+    Plan(
         "clocks",
         first(60),
         sample=3,

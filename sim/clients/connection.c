@@ -31,6 +31,14 @@ void asker_deinit(struct asker *a)
     buf_deinit(&a->input);
 }
 
+void asker_abandon(struct asker *a)
+{
+    a->is_busy = false;
+    asker_hang_up(a);
+    world_cancel(a->workload->world, a);
+    asker_deinit(a);
+}
+
 /* ---- replies --------------------------------------------------------------------------------- */
 
 /* Puts the bytes on one line. */

@@ -33,6 +33,8 @@ void asker_init(struct asker *a,
                 void (*done)(void *owner, enum fate fate, struct bytes replies),
                 void *owner);
 void asker_deinit(struct asker *a);
+/* Works like asker_deinit in a run that goes on, even if the asker is busy. */
+void asker_abandon(struct asker *a);
 /* Adds a command to the next batch. Its words are separated by spaces. */
 void asker_add(struct asker *a, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Adds a command whose words may have any bytes. */

@@ -2,7 +2,12 @@
 
 #include "sim/machine/internal.h"
 
+#define NS_PS 1000u
+/* Not all bounds on a turn shrink with the steps, so this keeps it about as long as a real one. */
+#define SLOWED_TURN_PS_MAX ((uint64_t)30 * MS_US * US_PS)
+
 static uint64_t blocks_run;
+static struct sim_env *payer;
 
 /* With -fsanitize-coverage=trace-pc, the compiler calls this in each basic block. */
 void sim_cpu_count_block(void) __asm__("__sanitizer_cov_trace_pc");
@@ -76,6 +81,21 @@ void sim_cpu_charge(struct sim_env *e, enum sim_cost cost, uint64_t count)
     thread->free_at_ps = MAX(thread->free_at_ps, e->world->now_us * US_PS) + ps;
 }
 
+void sim_cpu_set_payer(struct sim_env *e)
+{
+    payer = e;
+}
+
+void sim_cpu_charge_work(uint64_t work)
+{
+    if (payer != NULL && payer->cpu.slowdown > 0) {
+        struct sim_thread *loop = &payer->cpu.loop;
+        uint64_t now_ps = payer->world->now_us * US_PS;
+        uint64_t until_ps = MAX(loop->free_at_ps, now_ps) + work * payer->cpu.slowdown * NS_PS;
+        loop->free_at_ps = MIN(until_ps, now_ps + SLOWED_TURN_PS_MAX);
+    }
+}
+
 uint64_t sim_cpu_busy_us(const struct sim_env *e)
 {
     return busy_us(e, &e->cpu.loop);
@@ -84,7 +104,7 @@ uint64_t sim_cpu_busy_us(const struct sim_env *e)
 uint64_t sim_cpu_turn_us(struct sim_env *e)
 {
     const struct sim_thread *running = e->cpu.running;
-    if (!sim_env_is_priced(e) || (e->place != SIM_PLACE_LOOP && running == NULL)) {
+    if (e->place != SIM_PLACE_LOOP && running == NULL) {
         return 0;
     }
     charge_blocks(e);

@@ -6,6 +6,9 @@
  *
  * A node's threads share one core, unless it is given the cores of a host. Each piece of work of a
  * thread then takes the core that is free first, so a host never does more than its cores can.
+ *
+ * Without prices, a machine may be slowed instead. Then only the work of its commands takes time,
+ * many times as much as in reality, and its clock shows that within a turn (work.c).
  */
 #ifndef SIM_MACHINE_CPU_H
 #define SIM_MACHINE_CPU_H
@@ -51,6 +54,7 @@ struct sim_cpu {
     struct sim_thread loop;
     struct sim_cores *cores; /* If this is NULL, the loop pays for the workers too. */
     struct sim_io *io;       /* NULL without I/O threads */
+    uint32_t slowdown;       /* A unit of work takes so many nanoseconds. It is usually 0. */
     /* private */
     struct sim_thread *running; /* NULL stands for the loop. */
     uint64_t *core;
@@ -63,6 +67,9 @@ uint64_t sim_cpu_leave(struct sim_env *e);
 /* Makes the basic blocks of this piece free. */
 void sim_cpu_waive_blocks(struct sim_env *e);
 void sim_cpu_charge(struct sim_env *e, enum sim_cost cost, uint64_t count);
+/* Names the machine whose turn runs, or NULL. That one pays for work, if it is slowed. */
+void sim_cpu_set_payer(struct sim_env *e);
+void sim_cpu_charge_work(uint64_t work);
 /* Returns how long the loop is still busy with what has been charged. */
 uint64_t sim_cpu_busy_us(const struct sim_env *e);
 /* Returns how long the running turn or piece has taken so far. Outside one, that is 0. */

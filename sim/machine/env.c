@@ -18,6 +18,8 @@
 #define PAUSE_LOOK_US (200 * MS_US)
 #define PATIENCE_US (10 * SECOND_US)
 #define LOOP_DELAY_US_MAX 50u
+/* A slowed machine has long queues, and node_check walks over them. */
+#define SLOWED_CHECKS_PER_MILLE 5
 
 enum prng_purpose {
     PURPOSE_DELAYS,
@@ -77,9 +79,15 @@ static uint64_t skewed(const struct sim_env *e, uint64_t us)
     return us * (uint64_t)(MILLION + e->options.skew_ppm) / MILLION;
 }
 
+/* A slowed machine is ahead of the world by the work of its turn. */
+static uint64_t own_time_us(const struct sim_env *e)
+{
+    return e->world->now_us + (sim_env_is_priced(e) ? 0 : sim_cpu_busy_us(e));
+}
+
 static uint64_t clock_us(const struct sim_env *e)
 {
-    return e->clock_base_us + skewed(e, e->world->now_us - e->clock_from_us);
+    return e->clock_base_us + skewed(e, own_time_us(e) - e->clock_from_us);
 }
 
 /* Returns the world time at which the node's clock shows `us`, rounded up. */
@@ -103,7 +111,7 @@ static uint64_t wall_ms(struct env *env)
 {
     struct sim_env *e = sim_env_of(env);
     sim_env_check_loop(e, "wall_ms");
-    uint64_t ms = SIM_WALL_START_MS + skewed(e, e->world->now_us) / MS_US;
+    uint64_t ms = SIM_WALL_START_MS + skewed(e, own_time_us(e)) / MS_US;
     return ms + (uint64_t)e->options.wall_offset_ms; /* a negative offset wraps and subtracts */
 }
 
@@ -301,7 +309,9 @@ static void fire_wake(void *owner, void *item, uint64_t tag)
     if (sim_env_is_priced(e)) {
         run_priced_pass(e);
     } else {
+        sim_cpu_set_payer(e);
         crashes = run_turn(e);
+        sim_cpu_set_payer(NULL);
     }
     e->place = SIM_PLACE_OUTSIDE;
     /* A node that joins uses its disk on the loop, and the disk may die there. */
@@ -312,7 +322,8 @@ static void fire_wake(void *owner, void *item, uint64_t tag)
     if (!settle(e)) {
         return;
     }
-    if (e->node != NULL && !sim_env_is_priced(e)) {
+    bool is_checked = e->cpu.slowdown == 0 || prng_chance(&e->prng, SLOWED_CHECKS_PER_MILLE);
+    if (e->node != NULL && !sim_env_is_priced(e) && is_checked) {
         node_check(e->node);
     }
     if (e->network->turned != NULL) {

@@ -106,6 +106,7 @@ struct sim_env_options {
     bool awaits_restore;
     uint32_t piece_keys;  /* If not 0, transactions with more keys are large. */
     bool has_small_steps; /* Each start picks how soon the node's commands pause. */
+    uint32_t step_work;   /* Otherwise they pause after this much; 0 for the default. */
     bool has_large_values;
     bool has_zookeeper;
     bool has_large_znodes; /* Each start has another limit for packets. */

@@ -101,7 +101,7 @@ struct node_options sim_env_node_options(struct sim_env *e)
         .config.awaits_restore = o->awaits_restore,
         .is_expiry_off = o->is_expiry_off,
         .levels_unknown = e->is_older ? LEVEL_NEWEST - e->options.older_level : 0,
-        .step_work = o->has_small_steps ? pick_step_work(e) : 0,
+        .step_work = o->has_small_steps ? pick_step_work(e) : o->step_work,
         .piece_keys = o->piece_keys,
         /* In a third of the runs, the few clients are treated as a crowd (SERVER-27). */
         .active_max = e->world->seed % 3 == 0 ? 2 : 0,

@@ -35,6 +35,7 @@ static bool needs_one_region(const struct plan *plan)
     case PLAN_RESTARTS:
     case PLAN_CUTS:
     case PLAN_LEASES:
+    case PLAN_BACKLOG:
     case PLAN_SPREAD:
         return true;
     default:

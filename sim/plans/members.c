@@ -239,7 +239,7 @@ void plan_pick_members(struct plan *plan, struct prng *p)
         pick_joins(plan, p);
         return;
     }
-    if (plan->kind == PLAN_RESTARTS || plan->kind == PLAN_ZONES) {
+    if (plan->kind == PLAN_RESTARTS || plan->kind == PLAN_ZONES || plan->kind == PLAN_BACKLOG) {
         pick_restarts(plan, p);
         return;
     }

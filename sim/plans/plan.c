@@ -41,7 +41,7 @@ const char *plan_name(enum plan_kind kind)
         "combined", "spans",     "orders",    "stale",    "mixes",   "copies",      "streams",
         "backups",  "evictions", "znodes",    "clocks",   "members", "rejoins",     "heirs",
         "learners", "spread",    "leases",    "restarts", "joins",   "volumes",     "cuts",
-        "zones",    "hosts",     "five",      "recovery", "splits",
+        "zones",    "hosts",     "five",      "recovery", "backlog", "splits",
     };
     ensure(kind < PLAN_KIND_COUNT);
     return names[kind];
@@ -435,6 +435,8 @@ static void pick_short(struct plan *plan, uint64_t seed, struct prng *p)
         plan_pick_clocks(plan, seed, p);
     } else if (plan->kind == PLAN_ZONES) {
         plan_pick_zones(plan, seed, p);
+    } else if (plan->kind == PLAN_BACKLOG) {
+        plan_pick_backlog(plan, seed, p);
     } else {
         plan_pick_members(plan, p);
     }

@@ -85,6 +85,7 @@ enum plan_kind {
     PLAN_HOSTS,    /* whole hosts and zones fail, and writes must resume */
     PLAN_FIVE,     /* the same for any two nodes, with five copies */
     PLAN_RECOVERY, /* groups lose their majority for good, and an operator recovers them */
+    PLAN_BACKLOG,  /* sessions and leases beside an overloaded group */
     PLAN_SPLITS,   /* stands for another kind, with splits */
     PLAN_KIND_COUNT,
 };
@@ -209,6 +210,8 @@ void plan_pick_recovery(struct plan *plan, struct prng *p);
 void plan_pick_volumes(struct plan *plan, struct prng *p);
 /* Turns a plan into PLAN_ZONES (zones.c). */
 void plan_pick_zones(struct plan *plan, uint64_t seed, struct prng *p);
+/* Turns a plan into PLAN_BACKLOG (backlog.c). */
+void plan_pick_backlog(struct plan *plan, uint64_t seed, struct prng *p);
 /* Is the part of plan_pick_members for PLAN_HOSTS and PLAN_FIVE (hosts.c). */
 void plan_pick_hosts(struct plan *plan, struct prng *p);
 /* Gives the other plans of some seeds five copies or shared hosts. It draws no number. */
