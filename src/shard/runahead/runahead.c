@@ -196,22 +196,11 @@ void runahead_meet(struct shard *s)
     }
 }
 
-/* On full links a leader's reads may also wait long for entries that are not committed (EARLY-3).
- */
-static uint64_t awaited_index(const struct shard *s)
-{
-    const struct replica *r = s->replica;
-    uint64_t ready = replica_ready_index(r);
-    bool awaits_link =
-        replica_is_leader(r) && replica_read_index(r) > ready && replica_is_congested(r);
-    return awaits_link ? replica_read_index(r) : ready;
-}
-
 static bool has_backlog(struct shard *s)
 {
     struct backlog_watch *w = s->backlog;
     uint64_t applied = replica_applied(s->replica);
-    uint64_t ready = awaited_index(s);
+    uint64_t ready = replica_ready_index(s->replica);
     if (ready <= applied) {
         return false;
     }
@@ -231,7 +220,8 @@ static bool is_needless(const struct shard *s)
     const struct runahead *a = s->runahead;
     bool is_level =
         a->at.index == replica_applied(s->replica) + 1 && a->at.commands == s->progress.commands;
-    return is_reached(a) && !(is_level && a->locks == NULL && awaited_index(s) >= a->at.index);
+    return is_reached(a) &&
+           !(is_level && a->locks == NULL && replica_ready_index(s->replica) >= a->at.index);
 }
 
 void runahead_flush(struct shard *s)
