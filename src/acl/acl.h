@@ -50,7 +50,7 @@ struct acl {
     bool has_preset;        /* --requirepass has yet to be brought into the stored users. */
     struct digest preset;
     struct sasl_secret preset_sasl; /* This is never stored. */
-    bool offers_sasl;
+    bool offers_sasl; /* This node, or one that it has met, has a port for ZooKeeper's clients. */
     enum acl_seeding seeding;
     uint8_t cost;
     struct hasher hasher;

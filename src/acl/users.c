@@ -159,17 +159,22 @@ struct password *user_find_password(struct user *user, const struct digest *hash
     return NULL;
 }
 
+bool user_has_sasl_secret(const struct user *user)
+{
+    for (size_t i = 0; i < user->password_count; i++) {
+        if (sasl_secret_is_set(&user->passwords[i].sasl)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---- the stored form ------------------------------------------------------------------------- */
 
 /* If any password has a SASL secret, one is stored for each. */
 static size_t secret_count(const struct user *user)
 {
-    for (size_t i = 0; i < user->password_count; i++) {
-        if (sasl_secret_is_set(&user->passwords[i].sasl)) {
-            return user->password_count;
-        }
-    }
-    return 0;
+    return user_has_sasl_secret(user) ? user->password_count : 0;
 }
 
 static void encode_user(const struct user *user, struct buf *out)

@@ -94,6 +94,7 @@ struct users_size users_size_patched(const struct users *u,
                                      const struct users *patch);
 
 struct password *user_find_password(struct user *user, const struct digest *hash);
+bool user_has_sasl_secret(const struct user *user);
 void user_set_only_password(struct user *user, const struct digest *hash);
 /* Anybody may be this user. */
 static inline bool user_is_open(const struct user *user)

@@ -17,7 +17,7 @@ enum tree_right {
 struct verdict tree_right_judge(struct bytes rights, enum tree_right right);
 /*
  * Returns whether a user with these rights may come to log in by SASL (ACL-12). `has_port` says
- * whether this node serves ZooKeeper's clients.
+ * whether the cluster serves ZooKeeper's clients.
  */
 bool tree_rights_expect_sasl(struct bytes rights, bool has_port);
 

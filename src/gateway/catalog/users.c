@@ -314,12 +314,16 @@ static struct user *edit_user(struct change *change, struct bytes name)
                         : users_add(&change->patch, name, (uint64_t)change->version, change->salt);
 }
 
-/* A SASL secret is far weaker than scrypt, so only those get one who may need it (ACL-12). */
+/*
+ * A SASL secret is far weaker than scrypt, so only those get one who may need it (ACL-12). An
+ * earlier secret stands for a port, because the nodes that have one may be away.
+ */
 static bool wants_sasl(const struct change *change, const struct user *user)
 {
     const struct catalog_options *o = &change->routine->catalog->options;
-    return *o->level >= LEVEL_SASL &&
-           tree_rights_expect_sasl(buf_bytes(&user->rights), o->acl->offers_sasl);
+    const struct user *old = users_find(&o->acl->users, buf_bytes(&user->name));
+    bool has_port = o->acl->offers_sasl || (old != NULL && user_has_sasl_secret(old));
+    return *o->level >= LEVEL_SASL && tree_rights_expect_sasl(buf_bytes(&user->rights), has_port);
 }
 
 /* This follows the rules, because it depends on their result. Their hashes are known by then. */

@@ -167,6 +167,7 @@ static enum status on_received(struct channel *channel, uint32_t node, struct by
     }
     if (news == NEWS_PORT) {
         e->lacks_port[node] = false;
+        e->node->server.acl.offers_sasl = true; /* Passwords that are set here serve there. */
         env_timer_start_if_idle(e->node->env, &e->timer, ENSEMBLE_TICK_MS);
     } else if (news == NEWS_TREE) {
         take_tree(e, node, &d);

@@ -148,7 +148,12 @@ def test_secrets_reach_all_nodes_and_outlast_restarts_and_restores() -> None:
     portless, *others = cluster.nodes
     del portless.more[-2:]
     cluster.start()
-    set_user(portless, "admin", "on", ">p", "~*", "+@all")
+
+    def has_heard_of_the_port() -> bool:
+        set_user(portless, "admin", "on", ">p", "~*", "+@all")
+        return is_stored(portless, "admin", "p")
+
+    wait_until(has_heard_of_the_port, WAIT_SECONDS, "a node without the port makes secrets")
     set_user(portless, "app", "on", ">secret", *RIGHTS)
     acl = [(zk.ALL, "sasl", "app")]
     client = connect(others[0])
@@ -170,7 +175,7 @@ def test_secrets_reach_all_nodes_and_outlast_restarts_and_restores() -> None:
         client = connect(node)
         check(log_in(client, "app", "secret"), log_of(node))
         check_eq(client.ok(zk.get_acl("/a"))[0], acl, "the ACL")
-        check(admits(node, "default", "sesame") and not admits(node, "admin", "p"), "the others")
+        check(admits(node, "default", "sesame") and admits(node, "admin", "p"), "the others")
 
 
 if __name__ == "__main__":

@@ -649,3 +649,18 @@ TEST(a_sasl_secret_waits_for_its_level)
     }
     stop();
 }
+
+TEST(new_passwords_keep_sasl_while_no_port_is_known)
+{
+    start(ACL_OPEN, NULL);
+    w.level = LEVEL_SASL;
+    w.acl.offers_sasl = true;
+    CHECK(ask("ACL SETUSER default >a")[0] == '+');
+    w.acl.offers_sasl = false;
+    CHECK(ask("ACL SETUSER default reset on >b ~* +@all")[0] == '+');
+    CHECK(user_has_sasl_secret(users_default(&w.acl.users)));
+    CHECK(ask("ACL SETUSER default resetpass")[0] == '+');
+    CHECK(ask("ACL SETUSER default >b")[0] == '+');
+    CHECK(!user_has_sasl_secret(users_default(&w.acl.users)));
+    stop();
+}
