@@ -279,6 +279,19 @@ static void dismiss(struct session *session)
     }
 }
 
+/* Returns false if that user is deleted or off. Its name must then pass no more ACLs (ACL-13). */
+static bool follow_second_user(struct session *session)
+{
+    const struct user *old = session->second_user;
+    if (old == NULL) {
+        return true;
+    }
+    const struct user *user = users_find(&session->server->acl.users, buf_bytes(&old->name));
+    bool stays = user != NULL && user->born == old->born && (user->flags & USER_ON) != 0;
+    session->second_user = stays ? user : NULL;
+    return stays;
+}
+
 static void follow_change(struct session *session)
 {
     const struct acl *acl = &session->server->acl;
@@ -289,6 +302,7 @@ static void follow_change(struct session *session)
                               (c->login >= CLIENT_LOGIN_IMPLIED || c->is_monitor);
     /* A restore may replace the default user, which also stands for those who are not logged in. */
     bool is_gone = user == NULL || (user->born != old->born && c->login >= CLIENT_LOGIN_IMPLIED);
+    is_gone = !follow_second_user(session) || is_gone;
     if (session->is_foreign && !session_is_stranger(session)) {
         is_gone = is_gone || (user->flags & USER_ON) == 0;
         /* A client that has needed no login so far may have one for its next connection. */

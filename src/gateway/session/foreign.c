@@ -95,6 +95,8 @@ enum admission session_log_in_by_sasl(struct session *session,
     if (session->client.login != CLIENT_LOGIN_PROVED) {
         session->client.user = user;
         session->client.login = CLIENT_LOGIN_PROVED;
+    } else if (user != session->client.user) {
+        session->second_user = user;
     }
     *out_secret = *secret;
     return ADMISSION_GRANTED;

@@ -107,6 +107,7 @@ struct session {
     struct session_block *block;     /* not NULL exactly during AWAIT_READ and AWAIT_KEY */
     struct password_check *password_check; /* NULL unless the next command needs scrypt */
     struct provisional_login *provisional; /* not NULL with CLIENT_LOGIN_PROVISIONAL */
+    const struct user *second_user;        /* whose name SASL has proved after a login, or NULL */
     struct session_request *release;       /* the last unfinished one that frees named locks */
     /* Invariant: the first is not done, and the next four fields are sums over all of them. */
     struct list requests; /* struct session_request, in order of arrival */

@@ -4,6 +4,7 @@
 tests/clients/test_zookeeper_logins.py compares the answers with ZooKeeper's.
 """
 
+import contextlib
 import hashlib
 from pathlib import Path
 from typing import Any
@@ -13,6 +14,7 @@ import zk
 from certificates import await_line, log_of, must, path, tool
 from lib import BINARY, check, check_eq, long, run, temp_dir, wait_until
 from zk_sasl import (
+    PASSWORDS,
     RIGHTS,
     SecuredZooKeeper,
     connect,
@@ -109,6 +111,22 @@ def test_which_passwords_serve() -> None:
     check_eq(node.client().call("CONFIG", "SET", "requirepass", "other"), "OK", "a new password")
     check(admits(node, "default", "other"), "the new password is refused")
     check(not admits(node, "default", "sesame"), "the replaced --requirepass still holds")
+
+
+def test_a_connection_ends_with_each_user_that_it_has_proved() -> None:
+    node = secured_node("ann", "bob", "eve")
+    clients = [connect(node, "bob"), connect(node), connect(node)]
+    for client, name in zip(clients[1:], ["bob", "eve"]):
+        client.ok(zk.auth("ann:one"))
+        check(log_in(client, name, PASSWORDS[name]), "a login behind a digest")
+    set_user(node, "bob", "resetpass", ">new")
+    for client in clients:
+        client.ok(zk.get("/"))
+    set_user(node, "eve", "off")
+    check_eq(node.client().call("ACL", "DELUSER", "bob"), 1, "the deleted users")
+    for client in clients:
+        with contextlib.suppress(EOFError, ConnectionError):
+            check(False, f"a lost user is served: {client.call(zk.get('/'))}")
 
 
 def check_import(source: Any) -> None:
