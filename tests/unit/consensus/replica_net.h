@@ -144,6 +144,12 @@ bool peers_send(struct peers *p,
     return true;
 }
 
+bool peers_are_congested(const struct peers *p)
+{
+    (void)p;
+    return false;
+}
+
 uint32_t peers_level(const struct peers *p, uint32_t number)
 {
     (void)number;

@@ -314,8 +314,13 @@ static enum status run(struct bytes dump, bool skips)
                                    on_stream,
                                    on_acknowledge,
                                    on_ask_all};
-    struct import_options o =
-        {&w.link, on_note, on_progress, w.transactions, skips, w.accepts_loss, w.replaces, false};
+    struct import_options o = {&w.link,
+                               on_note,
+                               on_progress,
+                               w.transactions,
+                               skips,
+                               w.accepts_loss,
+                               .replaces = w.replaces};
     w.is_dead = false;
     return dump.size > 0 ? import_dumps(&o, &(struct import_dump){"dump", dump}, 1)
                          : import_follow(&o, &source, true);

@@ -80,7 +80,8 @@ static struct world *create(void)
         .watch = on_watch,
         .owner = w,
     });
-    w->all = watches_create(&(struct watches_options){w->feed, 1, on_session, w});
+    w->all = watches_create(
+        &(struct watches_options){w->feed, 1, .session_changed = on_session, .owner = w});
     watcher_init(&w->watcher, w->all, &events);
     return w;
 }
