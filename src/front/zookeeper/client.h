@@ -89,6 +89,7 @@ struct zk_access {
     uint64_t resumed_us;     /* when the connection has got its session; 0 if that was new */
     enum client_login login; /* the last that was judged */
     bool is_admitted;        /* It could use the tree then. */
+    bool had_login;          /* An earlier connection of the session has logged in. */
     bool has_spoken;         /* A packet has followed the handshake. */
     bool was_too_late;       /* The client had hung up before its handshake was answered. */
 };

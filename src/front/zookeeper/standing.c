@@ -56,12 +56,13 @@ static void report_admission(struct zk_client *z)
     buf_deinit(&body);
 }
 
-/* A client that has sent nothing may be paused or cut off, so it gets its whole timeout. */
+/* A client that is silent, also within SASL, may be paused or cut off, so it gets its timeout. */
 static void report_lockout(const struct zk_client *z)
 {
     struct env *env = z->port->server->env;
     uint64_t spent_ms = (env_now_us(env) - z->access.resumed_us) / MS_US;
-    uint32_t patience_ms = z->access.has_spoken ? login_limit_ms(z) : z->timeout_ms;
+    bool has_tried = z->access.has_spoken && z->sasl.step != ZK_SASL_CHALLENGED;
+    uint32_t patience_ms = has_tried ? login_limit_ms(z) : z->timeout_ms;
     struct zk_order order = {
         .verb = ZK_VERB_LOCK_OUT,
         .timeout_ms = spent_ms < patience_ms ? patience_ms - (uint32_t)spent_ms : 0,
@@ -74,6 +75,9 @@ static void report_lockout(const struct zk_client *z)
 static bool is_excused(const struct zk_client *z)
 {
     const struct server *s = z->port->server;
+    if (s->acl.version == 0) {
+        return true; /* Only this node's options keep it out, and no admission would be reported. */
+    }
     return s->is_stopping || !acl_is_current(&s->acl, env_now_us(s->env)) ||
            connection_has_unrun_input(z->connection) || z->connection->is_paused ||
            z->access.was_too_late;
@@ -91,6 +95,7 @@ bool zk_standing_begin(struct zk_client *z, const struct zk_grant *grant)
     }
     /* A session's id is the first version of its lease. */
     z->access.resumed_us = grant->version != grant->session ? env_now_us(s->env) : 0;
+    z->access.had_login = grant->login.users_version != 0;
     z->access.was_too_late = z->connection->session.has_ended;
     return true;
 }
@@ -115,6 +120,9 @@ void zk_standing_end(struct zk_client *z)
     const struct session *session = &z->connection->session;
     if (z->id == 0 || z->phase == ZK_PHASE_DETACHED) {
         return;
+    }
+    if (session->is_dismissed && z->access.had_login && z->access.login != CLIENT_LOGIN_PROVED) {
+        return; /* The lost user was the port's. The next handshake judges the session's own. */
     }
     if (session->is_dismissed) {
         reached("zookeeper: a session loses its user");

@@ -1,4 +1,5 @@
 /* These tests show what the ZooKeeper port does as time passes. */
+#include "gateway/session/session.h"
 #include "harness.h"
 #include "node/zookeeper_world.h"
 
@@ -443,15 +444,20 @@ static void administer(const char *lines)
     CHECK(other.got.size > 0 && memchr(other.got.data, '-', other.got.size) == NULL);
 }
 
+static void open_resumable(struct world *w)
+{
+    caller_open(&owner, w, TIMEOUT_MS);
+    resumption[3] = sizeof resumption - 4;
+    memcpy(resumption + 16, owner.got.data + 8, sizeof resumption - 16);
+}
+
 static struct world *start_with_user(const char *password)
 {
     struct world *w = world_start(password);
     caller_dial(&other, w, "a:1");
     administer("AUTH default p");
     administer(APP_RULES);
-    caller_open(&owner, w, TIMEOUT_MS);
-    resumption[3] = sizeof resumption - 4;
-    memcpy(resumption + 16, owner.got.data + 8, sizeof resumption - 16);
+    open_resumable(w);
     CHECK_EQ(ASK(&owner, ZK_AUTH, APP_LOGIN("1")), ZK_OK);
     CHECK_EQ(ASK(&owner, ZK_CREATE, EPHEMERAL), ZK_OK);
     return w;
@@ -535,6 +541,50 @@ TEST(new_passwords_other_rights_and_single_failures_keep_a_session)
         CHECK_EQ(ASK(&owner, ZK_AUTH, APP_LOGIN("2")), ZK_OK);
         pass(w, TIMEOUT_MS / 2);
         CHECK_EQ(ASK(&owner, ZK_EXISTS, PATH "\0"), ZK_OK);
+    }
+    stop(w);
+}
+
+TEST(a_pause_within_sasl_may_last_for_the_timeout_but_refusals_may_not)
+{
+    struct world *w = start_with_user("p");
+    CHECK(resume(w));
+    CHECK_EQ(ASK(&owner, ZK_SASL, "\0\0\0\0"), ZK_OK);
+    pass(w, TIMEOUT_MS - 1000);
+    CHECK(resume(w));
+    CHECK_EQ(ASK(&owner, ZK_AUTH, APP_LOGIN("1")), ZK_OK);
+    for (unsigned ms = 0; resume(w); ms += 1000) {
+        CHECK(ms <= LIMIT_ZOOKEEPER_LOGIN_MS);
+        CHECK_EQ(ASK(&owner, ZK_SASL, "\0\0\0\1`"), ZK_AUTH_FAILED);
+        pass(w, 1000);
+    }
+    stop(w);
+}
+
+TEST(a_session_with_a_login_outlasts_the_user_of_the_port)
+{
+    struct world *w = start_with_user("p");
+    administer("ACL SETUSER guest on ~/ +zk|read");
+    w->node->front.zookeeper->user = "guest";
+    CHECK(resume(w));
+    administer("ACL DELUSER guest");
+    CHECK(owner.conn == NULL && resume(w));
+    stop(w);
+}
+
+TEST(a_wrong_option_at_one_node_revokes_nothing_in_a_cluster_without_users)
+{
+    struct world *w = world_start(NULL);
+    caller_dial(&other, w, "a:1");
+    open_resumable(w);
+    for (unsigned i = 0; i < 2; i++) {
+        w->node->front.zookeeper->user = "nobody";
+        CHECK(resume(w));
+        CHECK_EQ(ASK(&owner, ZK_PING, ""), ZK_OK);
+        w->node->front.zookeeper->user = NULL;
+        CHECK(resume(w));
+        CHECK_EQ(ASK(&owner, ZK_EXISTS, PATH "\0"), ZK_NO_NODE);
+        pass(w, TIMEOUT_MS / 2);
     }
     stop(w);
 }
