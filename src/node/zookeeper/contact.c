@@ -16,10 +16,11 @@
 #define ELECTION_TRIPS 30u
 #define ELECTION_TIMEOUTS 5u
 
+/* What has come since the last tick counts, however long this node has worked after reading it. */
 static bool hears(const struct node *node, uint32_t number)
 {
     uint64_t heard_us = peers_heard_us(node->peers, number);
-    return number == node->cluster.identity.number ||
+    return number == node->cluster.identity.number || heard_us > node->ensemble->ticked_us ||
            (heard_us != 0 && env_now_us(node->env) < heard_us + HEARD_MS * MS_US);
 }
 
@@ -70,6 +71,7 @@ void ensemble_contact_tick(struct ensemble *e)
     e->leaderless_ms = leader == 0 ? e->leaderless_ms + ENSEMBLE_TICK_MS : 0;
     e->minority_ms =
         leader == 0 && !hears_majority(e->node) ? e->minority_ms + ENSEMBLE_TICK_MS : 0;
+    e->ticked_us = env_now_us(e->node->env);
 }
 
 static const char *find_outage(const struct ensemble *e)

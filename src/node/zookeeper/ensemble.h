@@ -23,6 +23,7 @@ struct ensemble {
     /* The rest is of contact.c. */
     uint32_t leader; /* at the last tick, or 0 */
     uint64_t leader_since_us;
+    uint64_t ticked_us;
     uint64_t leaderless_ms; /* Both are counted in ticks, so that a pause here adds nothing. */
     uint64_t minority_ms;
     struct extremes past_leaderless_ms;

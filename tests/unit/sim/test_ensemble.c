@@ -225,6 +225,41 @@ TEST(a_pause_of_the_node_itself_is_no_outage)
     stop();
 }
 
+/* Each turn reads from the peers first, and then works for longer than they may be silent. */
+TEST(long_turns_of_the_node_itself_are_no_outage)
+{
+    start(3, 0);
+    struct sim_env *follower = &t->machines[(testbed_leader(t, ZK_GROUP) + 1) % 3];
+    for (unsigned turn = 0; turn < 8; turn++) {
+        sim_env_pause(follower, 1500 * MS_US);
+        pass(1499);
+        follower->place = SIM_PLACE_LOOP;
+        ensemble_contact_tick(follower->node->ensemble);
+        follower->place = SIM_PLACE_OUTSIDE;
+        CHECK_EQ(follower->node->ensemble->leaderless_ms, 0u);
+        pass(AT_ONCE_MS);
+    }
+    stop();
+}
+
+/* No request tells these nodes of the new leader, because all handshakes could be refused. */
+TEST(idle_nodes_serve_again_after_an_outage)
+{
+    start(NODES_MAX, 0);
+    for (unsigned machine = 0; machine < NODES_MAX; machine++) {
+        isolate(machine);
+    }
+    pass(12000);
+    sim_network_heal(&t->network);
+    pass(8000);
+    for (unsigned machine = 0; machine < NODES_MAX; machine++) {
+        struct caller *c = shake(machine, LONG_MS, NULL);
+        pass(1000);
+        CHECK(has_session(c));
+    }
+    stop();
+}
+
 /* The word's pipeline is made to look busy, which holds its read back as a backlog would. */
 TEST(a_word_does_not_wait_for_a_backlog)
 {
