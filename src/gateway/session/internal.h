@@ -122,6 +122,7 @@ MUST_CHECK bool session_lock_read(struct session_request *r,
 void session_lock(struct session_request *r,
                   const struct lock_order *order,
                   const struct txn_command *c);
+bool session_is_release(const struct session_request *r);
 
 /* blocking.c */
 static inline struct txn_command session_blocked_command(const struct session *session)

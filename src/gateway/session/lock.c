@@ -34,6 +34,12 @@ bool session_lock_read(struct session_request *r,
            session_may_use_owner(r->session, out_order->request.owner, &r->reply);
 }
 
+bool session_is_release(const struct session_request *r)
+{
+    return r->command != NULL && r->command->policy == COMMAND_LOCKER &&
+           (r->command->form == LOCK_RELEASE || r->command->form == LOCK_CLOSE);
+}
+
 /* The time of waiting counts neither for SLOWLOG nor towards an idle connection. */
 static void on_done(struct locker_request *request)
 {
@@ -78,8 +84,7 @@ void session_lock(struct session_request *r,
         .done = on_done,
     };
     enum locker_start start = locker_submit(s->options.locker, &r->lock, order);
-    bool releases = order->request.verb == LOCK_RELEASE || order->request.verb == LOCK_CLOSE;
-    if (releases && start != LOCKER_REFUSED) {
+    if (session_is_release(r) && start != LOCKER_REFUSED) {
         session->release = r;
     }
     switch (start) {

@@ -126,10 +126,23 @@ void session_close(struct session *session)
     }
 }
 
-/* A pop behind the release could run together with it, and its element would be lost (WAIT-6). */
+/* A late write could land after its lock has run out, and overwrite the next holder's data. */
+static bool only_reads_or_releases(const struct session *session)
+{
+    list_each(link, &session->requests) {
+        const struct session_request *r = container_of(link, struct session_request, link);
+        if (!r->is_done && !session_is_release(r) &&
+            (r->command == NULL || (r->command->flags & COMMAND_READ) == 0)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 void session_break(struct session *session)
 {
-    if (session->release != NULL && !session->is_gone && session->block == NULL) {
+    if (session->release != NULL && !session->is_gone && session->block == NULL &&
+        only_reads_or_releases(session)) {
         close_connection(session);
     } else {
         session_close(session);

@@ -260,7 +260,7 @@ void session_cut(struct session *session);
 void session_evict(struct session *session);
 /* Drops those commands and all replies, and has the front close the connection. */
 void session_close(struct session *session);
-/* Does the same for a client that has left, whose pipeline runs up to its last release of locks. */
+/* Does the same for a client that has left, but may let its releases of locks run (SERVER-16). */
 void session_break(struct session *session);
 /* The front has no more use for the session, which is destroyed after its last request. */
 void session_release(struct session *session);

@@ -588,3 +588,31 @@ TEST(a_wrong_option_at_one_node_revokes_nothing_in_a_cluster_without_users)
     }
     stop(w);
 }
+
+/* ---- named locks ----------------------------------------------------------------------------- */
+
+TEST(a_release_outlives_a_reset_but_takes_no_writes_along)
+{
+    for (unsigned writes = 0; writes < 2; writes++) {
+        struct world *w = world_start(NULL);
+        struct buf out = buf_empty(KIB);
+        caller_dial(&other, w, "a:1");
+        caller_dial(&owner, w, "a:1");
+        say(&owner, BYTES("SESSION.OPEN TTL 60000\r\n"));
+        buf_append_text(&out, "LOCK.RELEASE a b 1\r\nDBSIZE\r\n"); /* The rest has to wait. */
+        buf_append_text(&out, writes ? "SET k stale\r\n" : "GET k\r\n");
+        buf_append_text(&out, "*2\r\n$13\r\nSESSION.CLOSE\r\n");
+        buf_append_bytes(&out, buf_bytes(&owner.got));
+        (void)env_conn_write(owner.conn, buf_bytes(&out));
+        while (fake_net_step(&w->net)) {
+        }
+        session_break(container_of(w->node->server.sessions.prev, struct session, link));
+        pass(w, 500);
+        say(&other, BYTES("EXISTS k\r\n"));
+        CHECK_BYTES(buf_bytes(&other.got), BYTES(":0\r\n"));
+        say(&other, BYTES("SESSION.LIST\r\n"));
+        CHECK_EQ(bytes_equal_text(buf_bytes(&other.got), "*0\r\n"), !writes);
+        buf_deinit(&out);
+        stop(w);
+    }
+}
