@@ -133,6 +133,7 @@ sim_lib = static_library(
         'faults/splits.c',
         'faults/transactions.c',
         'faults/txn_phases.c',
+        'machine/lag.c',
         'machine/work.c',
         'plans/backlog.c',
         'plans/backups.c',
@@ -179,7 +180,10 @@ sim_lib = static_library(
 )
 sim_dep = declare_dependency(
     link_with: sim_lib,
-    link_args: ['-Wl,--wrap=command_run_named,--wrap=task_resume'],  # See machine/work.c.
+    link_args: [
+        '-Wl,--wrap=shard_await_turn,--wrap=shard_apply_is_held',  # See machine/lag.c.
+        '-Wl,--wrap=command_run_named,--wrap=task_resume',  # See machine/work.c.
+    ],
     include_directories: root_inc,
     dependencies: [node_dep, backup_dep],
 )

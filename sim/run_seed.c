@@ -88,6 +88,7 @@ static void draw_plan(struct run *r, enum plan_kind forced)
     uint64_t seed = r->world.seed + (has_splits ? SPLITS_SEED_SHIFT : 0);
     plan_init(&r->plan, seed, &r->prng, has_splits ? plan_base_of_splits(r->world.seed) : forced);
     plan_add_lock_clients(&r->plan, seed, forced != PLAN_KIND_COUNT);
+    plan_add_lag(&r->plan, seed);
     plan_add_cache(&r->plan, seed);
     plan_add_stale_clients(&r->plan, seed);
     plan_add_splits(&r->plan, seed, &r->prng, has_splits);

@@ -183,6 +183,7 @@ PLANS = [
         checked=2,
         sources=[
             "src/znode/",
+            "src/shard/runahead/",
             "src/shard/znodes/",
             "src/lock/zk_",
             "src/front/zookeeper/",
@@ -224,7 +225,7 @@ PLANS = [
         sample=4,
         quick=first(2),
         checked=6,
-        sources=["src/lock"],
+        sources=["src/lock", "src/shard/runahead/"],
         quotas={"runs with locks": {"*": 100}},
     ),
     Plan("locks", first(1, TLS), sample=1, checked=1, sources=["src/tls/"]),

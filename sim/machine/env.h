@@ -112,6 +112,7 @@ struct sim_env_options {
     bool has_large_znodes; /* Each start has another limit for packets. */
     bool has_cluster_port;
     bool has_sentinel;
+    bool has_lag; /* Apply often falls behind the log (lag.c). */
     int64_t wall_offset_ms;
     const char *cluster; /* peer addresses of all machines; NULL for a single node */
     uint32_t groups;

@@ -9,6 +9,7 @@
 #define MEMBERS_SEED_MIN 21u
 #define FORCED_SEED_MIN 4000u
 #define SEED_STRIDE 3u
+#define LAG_STRIDE 4u
 
 static void add(struct plan *plan, unsigned count, uint64_t think_us_max)
 {
@@ -57,4 +58,11 @@ void plan_add_lock_clients(struct plan *plan, uint64_t seed, bool is_forced)
                seed % SEED_STRIDE == 0) {
         add(plan, 4, plan->faults_us / 60);
     }
+}
+
+void plan_add_lag(struct plan *plan, uint64_t seed)
+{
+    bool is_fit =
+        plan->kind == PLAN_LOCKS || (plan->kind == PLAN_ZNODES && !plan->znodes.is_spared);
+    plan->env.has_lag = is_fit && seed % LAG_STRIDE == LAG_STRIDE / 2;
 }

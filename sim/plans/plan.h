@@ -223,6 +223,8 @@ void plan_init_restore(struct plan *plan, const struct plan *old, uint64_t old_u
 /* Adds lock clients to the plans of some seeds. It draws no number, so the other runs stay the
  * same. */
 void plan_add_lock_clients(struct plan *plan, uint64_t seed, bool is_forced);
+/* Lets apply lag in some runs of PLAN_LOCKS and PLAN_ZNODES. It draws no number. */
+void plan_add_lag(struct plan *plan, uint64_t seed);
 /* Returns the kind of plan that PLAN_SPLITS stands for with this seed (splits.c). */
 enum plan_kind plan_base_of_splits(uint64_t seed);
 /* Adds splits to the plans of some seeds. Call it last, so that the other runs stay the same. */
