@@ -272,7 +272,8 @@ void shard_gather_denial(struct shard *s, struct shard_request *r, const struct 
     denial.id = COMMAND_ID_DENY;
     denial.semantics = command_by_id(COMMAND_ID_DENY)->semantics;
     denial.arg_count = 1;
-    ensure(!r->write.is_own);
+    /* The runahead passes over a denial, and would run a later copy of the write. */
+    ensure(!r->write.is_own && role_of(c->command) != ROLE_COORDINATION);
     list_append(&append_command(s, &denial, &argument, 0)->writes, &r->link);
 }
 

@@ -169,6 +169,52 @@ TEST(a_watermark_in_the_backlog_cancels_a_later_copy)
     end();
 }
 
+TEST(a_gateway_that_is_closed_in_the_backlog_writes_nothing_more)
+{
+    struct ask a, close;
+    struct buf order = buf_empty(KIB);
+    begin_on(NULL, 0, LEVEL_NEWEST);
+    struct zk_order c = connect_to(0);
+    stall();
+    txn_order_append(&order, &(struct txn_order){.id = {.node = NODE + 1, .start_number = 1}});
+    ask_internal(here, &close, COMMAND_ID_TXNCLOSE, buf_bytes(&order), (struct request_id){0}, 0);
+    send_as(&a, creation(&c, "/n", ZK_MODE_PLAIN), (struct request_id){NODE + 1, 1, 1});
+    wait_ms(SOON_MS);
+    CHECK(a.is_done);
+    expect_error(here, &a, "came too late");
+    catch_up();
+    CHECK(close.is_done);
+    buf_deinit(&close.reply);
+    buf_deinit(&order);
+    end();
+}
+
+TEST(a_new_leader_changes_no_znode_behind_an_inherited_cut)
+{
+    struct ask a, vote;
+    struct work k;
+    begin_on(NULL, 0, LEVEL_NEWEST);
+    struct zk_order c = connect_to(0);
+    stall();
+    work_init(&k);
+    k.participants[0] = ZK_GROUP;
+    work_add_all(&k, "DOUGONG CUT 1");
+    ask_work(here, &vote, COMMAND_ID_TXNPREPARE, &k, 1);
+    work_deinit(&k);
+    wait_ms(SOON_MS);
+    elect_anew();
+    check_verdict(&vote, SHARD_LOST);
+    send_order(&a, creation(&c, "/n", ZK_MODE_PLAIN));
+    wait_ms(SOON_MS);
+    CHECK(!a.is_done && count_nodes() == 0);
+    replica_resume(&here->replica);
+    wait_ms(SOON_MS);
+    check_order(here, COMMAND_ID_TXNABORT, 1, 0, TXN_STATE_ABORTED);
+    CHECK_EQ(await_answer(&a).verdict, ZK_VERDICT_DONE);
+    check_reply(&slow, OK);
+    end();
+}
+
 TEST(an_urgent_write_passes_only_those_of_other_connections)
 {
     struct ask a, set, release;
