@@ -139,6 +139,23 @@ def test_zxids_stay_above_those_of_all_sources():
     check_says(stage(node, 3, b"/low", REPLACE), "NOPERM")
 
 
+@long("src/rescue/", "src/znode/")
+def test_a_rescue_keeps_a_half_imported_subtree_hidden():
+    source, node, restored, file = lone(), lone(), lone(), f"{temp_dir()}/file"
+    old, new = session(source), session(node)
+    plant(old)
+    new.ok(zk.create("/apps"))
+    before = tree_of(new)
+    move_amid(source, [node], lambda: old.ok(zk.set_data(TOP, b"")), status=1)
+    node.kill()
+    dougong("rescue", "--data", node.data, file, "--accept-loss")
+    call(restored, "FLUSHALL")
+    dougong("restore", file, "--lock-delay", 0, *at(restored))
+    check_eq(tree_of(session(restored)), before, "the restored tree")
+    move(source, restored, TOP)
+    check_eq(tree_of(session(restored), TOP), tree_of(old, TOP), "the subtree")
+
+
 @long("src/migrate/zookeeper/", "src/znode/")
 def test_a_large_subtree_from_zookeeper_outlives_the_leader():
     source, cluster = zk.ZooKeeper().start(), zk.Cluster(3, 16).start()
