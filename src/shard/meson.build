@@ -35,6 +35,7 @@ shard_lib = static_library(
         'reads/reads.c',
         'runahead/advance.c',
         'runahead/lane.c',
+        'runahead/pace.c',
         'runahead/reads.c',
         'runahead/runahead.c',
         'script/apply.c',

@@ -72,6 +72,7 @@ void shard_flush(struct shard *s)
         shard_watch_chores(s);
         return;
     }
+    runahead_pace(s);
     shard_end_turn(s);
 }
 
@@ -146,7 +147,7 @@ bool shard_may_delay(const struct shard *s)
 {
     return s->checks_locks || admission_is_needed(s) || s->rewind.is_wanted ||
            s->proposals.barrier > s->proposals.applied || !replica_is_leader(s->replica) ||
-           shard_awaits_level(s);
+           shard_awaits_level(s) || s->proposals.is_paced;
 }
 
 void shard_submit(struct shard *s, struct shard_request *r)

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Callable, Iterator, Optional
 
+import zk
 from distant import Distant
 from lib import Client, ReplyError, check, free_port, temp_dir, wait_until
 from members import SETTLE_SECONDS, Member
@@ -56,6 +57,7 @@ class Site(Distant):
         self.zk_ports = [free_port() for _ in self.nodes]
         for node, port in zip(self.nodes, self.zk_ports):
             node.options += ["--listen-zookeeper", f"127.0.0.1:{port}", "--zone", f"z{node.number}"]
+            node.options += ["--zookeeper-max-buffer", "4mb"] if kind.znodes else []
         if kind.is_cold:
             self.preload_slow_reads()
 
@@ -116,10 +118,16 @@ class Kind:
     is_cold: bool = False
     mbit: int = 0
     beside: Optional[Callable[[Site], None]] = None
+    znodes: Optional[Callable[[str], list[Any]]] = None  # a batch for a session at each node
 
 
 def pipeline(count: int) -> Commands:
     return [COSTLY] * count
+
+
+def large_znodes(top: str) -> list[Any]:
+    data = LARGE_VALUE[:1_000_000]
+    return [zk.create(f"{top}/", data * n, zk.SEQUENTIAL) for n in (1, 1, 3, 1) * 2]
 
 
 KINDS = {
@@ -145,6 +153,9 @@ KINDS = {
     "split": Kind(1, pipeline, groups=1, beside=Site.split),
     "hand_over": Kind(1, pipeline, beside=Site.hand_over),
     "bursts": Kind(1, lambda n: ([CHEAP] * 10 * n + pipeline(n)) * 3),
+    "znode_writes": Kind(0, pipeline, size=1, mbit=20, znodes=large_znodes),
+    "znode_reads": Kind(0, pipeline, size=1, mbit=20, znodes=lambda top: [zk.get(top)] * 200),
+    "znodes_and_pipeline": Kind(1, pipeline, znodes=large_znodes),
 }
 
 
@@ -176,6 +187,21 @@ class Backlog:
     def start(self) -> None:
         for number in range(self.kind.connections):
             threading.Thread(target=self.send, args=(number,), daemon=True).start()
+        for port in self.site.zk_ports if self.kind.znodes else []:
+            threading.Thread(target=self.send_znodes, args=(port,), daemon=True).start()
+
+    def send_znodes(self, port: int) -> None:
+        assert self.kind.znodes
+        batch = self.kind.znodes(f"/{port}")
+        try:
+            with zk.Client(port, seconds=PATIENCE_SECONDS) as client:
+                client.ok(zk.create(f"/{port}", LARGE_VALUE[:400_000]))
+                while not self.is_over:
+                    self.sent_at[port] = time.monotonic()
+                    self.errors |= {str(r.error) for r in client.pipeline(batch) if r.error}
+                    self.rest(port)
+        except (OSError, EOFError) as error:
+            self.errors.add(repr(error))
 
     def send(self, number: int) -> None:
         try:
@@ -196,6 +222,9 @@ class Backlog:
                 self.served += 1
             elif not reply.startswith(TIMEOUTS):
                 self.errors.add(reply)
+        self.rest(number)
+
+    def rest(self, number: int) -> None:
         if time.monotonic() < self.sent_at.pop(number) + 1:
             time.sleep(1)  # This one has met no bottleneck, and would only take the CPU.
 

@@ -135,7 +135,7 @@ static bool may_run(struct runahead *a, const struct shard_command *c)
            !loading_owns_tree(&s->state.load) && c->head.pass == 0 &&
            (c->command->flags & COMMAND_WRITE) != 0 &&
            shard_validate(s, c->command, s->args.list[1]) == STATUS_OK &&
-           write_set_bytes(&a->older) + write_set_bytes(&a->newer) <= RUNAHEAD_BYTES_MAX &&
+           runahead_bytes(a) <= RUNAHEAD_BYTES_MAX &&
            (has_known_keys(s, c) || runahead_finds_free(s, c)) &&
            (a->locks != NULL || take_lock_table(a));
 }

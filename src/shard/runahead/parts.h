@@ -7,7 +7,7 @@
 /* Apply has a backlog if an entry has been ready for so long. */
 #define RUNAHEAD_AFTER_MS 50u
 /* The runahead waits for apply while its changes of the tree take more memory than this. */
-#define RUNAHEAD_BYTES_MAX (64u * MIB)
+#define RUNAHEAD_BYTES_MAX (128u * MIB)
 
 /* This exists only while the runahead runs. */
 struct runahead {
@@ -47,6 +47,11 @@ struct backlog_watch {
     uint64_t index;           /* an entry that was committed at since_us */
     uint64_t since_us;
 };
+
+static inline uint64_t runahead_bytes(const struct runahead *a)
+{
+    return write_set_bytes(&a->older) + write_set_bytes(&a->newer);
+}
 
 shard_fn runahead_cancel_task;
 void runahead_check(const struct shard *s);

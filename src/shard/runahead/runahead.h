@@ -61,6 +61,17 @@ uint64_t shard_backlog_ms(const struct shard *s);
  */
 bool runahead_finds_free(struct shard *s, const struct shard_command *c);
 
+/* ---- pace.c ---------------------------------------------------------------------------------- */
+
+struct proposal;
+
+/* Call the first for each write that is gathered, and the second after proposing. */
+void runahead_note_write(struct shard *s, const struct proposal *p, uint64_t order_token);
+void runahead_pace(struct shard *s);
+/* Returns false if that proposal must wait, unless it is urgent. */
+bool runahead_has_room(const struct shard *s, uint64_t proposal);
+size_t runahead_urgent_bytes_max(const struct shard *s);
+
 /* ---- reads.c --------------------------------------------------------------------------------- */
 
 /* Takes a leader's read over if its run begins with a coordination command, and then returns true.

@@ -3,9 +3,6 @@
 #include "base/mem.h"
 #include "shard/txn/internal.h"
 
-/* No write is urgent that is larger than this, or that finds four times as much waiting to pass. */
-#define URGENT_BYTES_MAX (64u * KIB)
-
 static struct proposal *proposal_of(struct list *link)
 {
     return container_of(link, struct proposal, link);
@@ -84,6 +81,11 @@ static struct proposal *filling(struct shard *s, size_t size, uint64_t rows_byte
     return p;
 }
 
+static bool has_room(const struct shard *s, uint64_t proposal, uint64_t bytes)
+{
+    return replica_has_room(s->replica, bytes) && runahead_has_room(s, proposal);
+}
+
 static bool allows_passing(const struct shard *s)
 {
     return s->state.level >= LEVEL_LEASE_PRIORITY && s->raise.proposal <= s->proposals.applied;
@@ -97,12 +99,12 @@ void shard_judge_urgency(struct shard *s, struct shard_request *r, const struct 
     if (role_of(command) == ROLE_COORDINATION) {
         const struct proposal *first = proposal_of(all->gathered.next);
         bool is_crowded = !r->write.is_own && !list_is_empty(&all->gathered) && first->is_urgent &&
-                          first->others == first->count &&
-                          is_full(first, LIMIT_ENTRY_BYTES - 4 * URGENT_BYTES_MAX);
+                          first->others == first->count && is_full(first, r->bytes.size);
         bool follows =
             r->is_continuation || (r->order_token != 0 && r->order_token == all->slow_token);
-        r->write.is_urgent = !follows && !is_crowded && r->bytes.size <= URGENT_BYTES_MAX &&
-                             r->memory == NULL && allows_passing(s);
+        r->write.is_urgent = !follows && !is_crowded &&
+                             r->bytes.size <= runahead_urgent_bytes_max(s) && r->memory == NULL &&
+                             allows_passing(s);
         s->coordinates = true;
     }
     all->slow_token = r->write.is_urgent ? all->slow_token : r->order_token;
@@ -119,7 +121,7 @@ static struct proposal *passing(struct shard *s, size_t size)
     uint64_t number = MAX(all->sent, all->applied) + 1;
     struct list *at = all->gathered.next;
     if (at == &all->gathered || !proposal_of(at)->is_urgent) {
-        all->is_stuck = !replica_has_room(s->replica, all->gathered_bytes + size);
+        all->is_stuck = !has_room(s, number, all->gathered_bytes + size);
     }
     for (; at != &all->gathered; at = at->next) {
         struct proposal *next = proposal_of(at);
@@ -205,6 +207,7 @@ void shard_gather_write(struct shard *s, struct shard_request *r, const struct s
         p = is_shared ? start_proposal(s)
                       : placing(s, c->command, r->bytes.size, r->write.is_urgent);
         note_role(s, p, c->command);
+        p->lane_bytes += r->bytes.size;
     }
     p->rows_bytes += rows_bytes;
     bool must_yield = c->command->id == COMMAND_ID_TXNPREPARE && !lock_queue_expect(s, p, c);
@@ -217,6 +220,10 @@ void shard_gather_write(struct shard *s, struct shard_request *r, const struct s
     p->count++;
     p->arg_count += c->head.arg_count;
     s->proposals.gathered_bytes += r->bytes.size;
+    if (s->coordinates) {
+        /* A run of znodes may be long, but has no part in another group that could pass it. */
+        runahead_note_write(s, p, c->command->argument == ARGUMENT_ZNODES ? 0 : r->order_token);
+    }
     if (!r->write.is_own) {
         list_append(&p->writes, &r->link);
     }
@@ -378,6 +385,8 @@ static bool propose(struct shard *s, struct proposal *p, bool rewinds)
     s->stats->entries_proposed++;
     p->since_us = now_us;
     s->proposals.sent = p->number;
+    p->lane_offset = s->proposals.lane_bytes;
+    s->proposals.lane_bytes += p->lane_bytes;
     s->proposals.data = p->others < p->count ? p->number : s->proposals.data;
     s->proposals.locking = p->has_locks ? p->number : s->proposals.locking;
     s->proposals.gathered_bytes -= size - ENTRY_HEADER_BYTES;
@@ -396,7 +405,7 @@ static bool may_propose(struct shard *s, const struct proposal *p)
         all->is_stuck = true;
         return false;
     }
-    all->is_stuck = !replica_has_room(s->replica, size_of(p));
+    all->is_stuck = !has_room(s, p->number, size_of(p));
     if (all->is_stuck && p->is_urgent && all->spare <= shard_coordinated_proposal(s) &&
         replica_has_spare_room(s->replica, size_of(p))) {
         all->spare = p->number;

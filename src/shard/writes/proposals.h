@@ -36,6 +36,9 @@ struct proposal {
     bool has_barrier;
     bool has_locks;  /* It may change named locks. */
     uint32_t others; /* commands whose role is not ROLE_DATA */
+    /* These are the bytes of such writes in it, and in all that were proposed before it. */
+    uint64_t lane_bytes;
+    uint64_t lane_offset;
 };
 
 struct proposals {
@@ -51,8 +54,12 @@ struct proposals {
     uint64_t data;
     uint64_t locking;
     uint64_t spare;
-    uint64_t slow_token; /* the order token of the last write that was not urgent */
-    bool is_stuck;       /* The last attempt to propose has found no room. */
+    uint64_t slow_token;   /* the order token of the last write that was not urgent */
+    bool is_stuck;         /* The last attempt to propose has found no room. */
+    bool is_paced;         /* Entries may have to wait for the runahead (AHEAD-8). */
+    uint64_t exempt;       /* Those up to this one do not. */
+    uint64_t exempt_token; /* of the run with which that has begun in this turn */
+    uint64_t lane_bytes;   /* of all that were ever proposed */
 };
 
 void shard_proposals_init(struct shard *s);

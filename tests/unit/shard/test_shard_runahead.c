@@ -1,4 +1,4 @@
-/* Tests that locks and znodes are served while a backlog waits to be applied (AHEAD-1 to AHEAD-7).
+/* Tests that locks and znodes are served while a backlog waits to be applied (AHEAD-1 to AHEAD-8).
  */
 #include "shard/runahead/parts.h"
 #include "znodes_world.h"
@@ -391,4 +391,133 @@ TEST(an_endless_backlog_takes_bounded_memory_with_cold_pages_and_retries)
         check_reply(&data[i], OK);
     }
     end();
+}
+
+/* ---- floods of coordination commands (AHEAD-8) ----------------------------------------------- */
+
+static struct ask flood[1500];
+static unsigned flood_count;
+
+static struct zk_order begin_with_writer(void)
+{
+    struct zk_order opening = hello(0);
+    opening.timeout_ms = 1000 * TTL_MS;
+    begin_on(NULL, 0, LEVEL_NEWEST);
+    return connection_of(run_order(opening));
+}
+
+static void send_in_run(struct zk_order *c, uint32_t size, uint64_t token)
+{
+    begin_packet(ZK_SET_DATA, "/");
+    jute_put_i32(&packet, (int32_t)size);
+    memset(encoder_append(&packet, size).at, 'x', size);
+    jute_put_i32(&packet, ZK_ANY_VERSION);
+    struct zk_order order = next_write(c);
+    struct buf argument = buf_empty(BUF_UNBOUNDED);
+    zk_order_append(&argument, &order);
+    ask_internal(here,
+                 &flood[flood_count++],
+                 COMMAND_ID_ZKWRITE,
+                 buf_bytes(&argument),
+                 (struct request_id){0},
+                 token);
+    buf_deinit(&argument);
+}
+
+static void end_flood(void)
+{
+    for (unsigned i = 0; i < flood_count; i++) {
+        CHECK_EQ(await_answer(&flood[i]).verdict, ZK_VERDICT_DONE);
+    }
+    flood_count = 0;
+    wait_ms(TTL_MS);
+    CHECK(!shard_may_delay(here->shard));
+    end();
+}
+
+TEST(a_lock_passes_a_flood_of_znodes_that_are_each_small_enough_to_be_urgent)
+{
+    struct ask a;
+    struct zk_order c = begin_with_writer();
+    while (flood_count < 100) {
+        send_in_run(&c, 50 * KIB, 0);
+        world_turn(here);
+    }
+    CHECK(shard_may_delay(here->shard));
+    ask_lock(here, &a, "a", wish("me", 0));
+    for (unsigned i = 0; i < 1000 && !a.is_done; i++) {
+        fake_env_advance(&here->env, 1);
+        world_turn(here);
+        world_apply(here, MIN(here->replica.index_applied + 1, here->replica.index_last));
+    }
+    CHECK(stub_of(&a).token > 0 && !flood[50].is_done);
+    end_flood();
+}
+
+TEST(a_long_run_of_znodes_is_not_proposed_at_once)
+{
+    struct zk_order c = begin_with_writer();
+    uint64_t before = here->replica.index_last;
+    while (flood_count < 12) {
+        send_in_run(&c, 300 * KIB, 1);
+    }
+    world_turn(here);
+    CHECK_EQ(here->replica.index_last, before + 4);
+    end_flood();
+}
+
+TEST(a_run_that_was_promised_no_delay_is_proposed_at_once)
+{
+    static struct ask asks[8000];
+    struct zk_order c = begin_with_writer();
+    struct buf argument = buf_empty(KIB);
+    struct lock_request request = of_holder(LOCK_RELEASE, 1, 0);
+    lock_request_append(&argument, &request);
+    lock_name_append(&argument, bytes_of_text("a"));
+    send_in_run(&c, MIB - KIB, 1);
+    CHECK(!shard_may_delay(here->shard));
+    for (size_t i = 0; i < COUNT_OF(asks); i++) {
+        ask_internal(here,
+                     &asks[i],
+                     COMMAND_ID_LOCKFREE,
+                     buf_bytes(&argument),
+                     (struct request_id){0},
+                     2);
+    }
+    world_turn(here);
+    CHECK(shard_may_delay(here->shard) && list_is_empty(&here->shard->proposals.gathered));
+    wait_ms(5 * TTL_MS);
+    for (size_t i = 0; i < COUNT_OF(asks); i++) {
+        check_reply(&asks[i], ":0\r\n");
+    }
+    buf_deinit(&argument);
+    end_flood();
+}
+
+static void check_flood_behind_backlog(uint32_t size, uint64_t bytes_max)
+{
+    struct ask a;
+    struct zk_order c = begin_with_writer();
+    stall();
+    do {
+        CHECK((uint64_t)flood_count * size <= bytes_max + size);
+        send_in_run(&c, size, 0);
+        for (unsigned i = 0; i < 100 && !flood[flood_count - 1].is_done; i++) {
+            wait_ms(STEP_MS);
+        }
+    } while (flood[flood_count - 1].is_done);
+    CHECK((uint64_t)flood_count * size > bytes_max / 2);
+    CHECK(stub_of(soon(&a, "a", wish("me", 0))).token > 0);
+    wait_ms(TTL_MS + SOON_MS);
+    CHECK_EQ(here->stats.locks_lost, 1u);
+    replica_resume(&here->replica);
+    wait_ms(TTL_MS);
+    check_reply(&slow, OK);
+    end_flood();
+}
+
+TEST(znodes_behind_a_backlog_leave_room_for_the_end_of_a_lease)
+{
+    check_flood_behind_backlog(3 * MIB, RUNAHEAD_BYTES_MAX / 4);
+    check_flood_behind_backlog(60 * KIB, RUNAHEAD_BYTES_MAX / 2);
 }
