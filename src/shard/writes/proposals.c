@@ -293,7 +293,8 @@ static uint64_t gather_own(struct shard *s,
     c.semantics = command_by_id(c.id)->semantics;
     c.resp = 2;
     c.range_version = s->state.range_version;
-    c.pass = loading_pass(&s->state.load);
+    /* The tree needs no pass during an import of keys, and one would stop the runahead. */
+    c.pass = c.id == COMMAND_ID_ZKFREE ? 0 : loading_pass(&s->state.load);
     return append_command(s, &c, args, rows_bytes)->number;
 }
 
