@@ -116,7 +116,8 @@ def play_command(command: str, wanted: str) -> str:
     for typed in re.findall(rf"(?m)^{PROMPT}(.*\n)", wanted):
         terminal.read(until=PROMPT)
         os.write(terminal.fd, typed.encode())
-    return terminal.finish()
+    # redis-cli adds the time of a command that took over half a second, as on a busy machine.
+    return re.sub(r"(?m)^\(\d+\.\d\ds\)\n", "", terminal.finish())
 
 
 def play_console(block: str) -> None:
