@@ -130,6 +130,15 @@ def large_znodes(top: str) -> list[Any]:
     return [zk.create(f"{top}/", data * n, zk.SEQUENTIAL) for n in (1, 1, 3, 1) * 2]
 
 
+def multis(top: str) -> list[Any]:
+    paths = [f"{top}/{n}" for n in range(5000)]
+    return [zk.multi(*map(zk.create, paths)), zk.multi(*map(zk.delete, paths))] * 20
+
+
+def locks(count: int) -> Commands:
+    return [("LOCK.ACQUIRE", row, "flood", "TTL", 500) for row in rows(count)]
+
+
 KINDS = {
     "pipeline": Kind(1, pipeline, groups=1),
     "crowd": Kind(300, lambda n: [(*COSTLY, *[SET] * n)]),
@@ -153,6 +162,8 @@ KINDS = {
     "split": Kind(1, pipeline, groups=1, beside=Site.split),
     "hand_over": Kind(1, pipeline, beside=Site.hand_over),
     "bursts": Kind(1, lambda n: ([CHEAP] * 10 * n + pipeline(n)) * 3),
+    "locks": Kind(16, locks, size=10_000),
+    "znode_multis": Kind(0, pipeline, size=1, znodes=multis),
     "znode_writes": Kind(0, pipeline, size=1, mbit=20, znodes=large_znodes),
     "znode_reads": Kind(0, pipeline, size=1, mbit=20, znodes=lambda top: [zk.get(top)] * 200),
     "znodes_and_pipeline": Kind(1, pipeline, znodes=large_znodes),

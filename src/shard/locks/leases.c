@@ -134,9 +134,11 @@ static uint64_t apply_stall_us(struct shard *s, uint64_t now_us)
 {
     struct lease_watch *w = s->leases;
     uint64_t applied = shard_coordinated_index(s);
-    bool is_stuck = (w->had_pending && applied == w->applied) || runahead_lock_wait_us(s) > TICK_US;
+    bool is_stuck = (w->had_pending && applied == w->applied && s->apply.steps == w->steps) ||
+                    runahead_lock_wait_us(s) > TICK_US;
     w->stuck_us = is_stuck ? w->stuck_us + (now_us - w->ticked_us) : 0;
     w->applied = applied;
+    w->steps = s->apply.steps; /* A long entry is no stall, because renewals pass it. */
     /* Large entries take long on full links, but renewals pass them. */
     bool is_slow = replica_is_congested(s->replica) && replica_commit_index(s->replica) <= applied;
     w->had_pending = replica_last_index(s->replica) > applied && !is_slow;

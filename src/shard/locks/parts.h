@@ -15,6 +15,7 @@ struct lease_watch {
     /* These describe the last tick. */
     uint64_t ticked_us;
     uint64_t applied;
+    uint64_t steps;
     uint64_t stuck_us; /* how long entries had waited without any being applied */
     bool had_pending;
     bool was_late;
