@@ -66,7 +66,10 @@ class Sessions(Locking):
         if isinstance(self.system, WithPort):
             ports = [self.system.ports[port] for port in ports]
         words = [self.program, ports[0], cell.clients, rounds, cell.lock, 0, cell.kind, *ports[1:]]
-        (text,) = run_together([list(map(str, words))])
+        try:
+            (text,) = run_together([list(map(str, words))])
+        except RuntimeError as failure:
+            raise RuntimeError(f"{TITLES[self.name]}: {failure}") from None
         return Figures(*map(float, text.splitlines()[-1].split()))
 
     def warm_up(self, cell: Rounds, rounds: int) -> float:
