@@ -200,6 +200,7 @@ PLANS = [
         checked=1,
         sources=[
             "src/shard/locks/",
+            "src/shard/runahead/",
             "src/shard/writes/",
             "src/front/zookeeper/renewals.c",
             "sim/clients/backlog/",

@@ -574,6 +574,7 @@ static void schedule(struct story *s, uint64_t from_s, uint64_t to_s, world_fn f
 static void overload(struct story *s)
 {
     struct backlog_load load;
+    bool has_users = s->run->plan.workload.has_users;
     unsigned node = run_pick_node(s->run);
     for (unsigned i = 0; s->kind.is_forwarded && i < NODES && seen_at(s, node)->is_here; i++) {
         node = (node + 1) % NODES;
@@ -585,7 +586,7 @@ static void overload(struct story *s)
                 s->kind.depth,
                 watch_leader(&s->run->watch, ZK_GROUP) + 1,
                 s->slow != NULL ? s->slow->name : "none",
-                s->run->plan.workload.has_users);
+                has_users);
     backlog_load_init(&load, &s->run->workload, &s->kind, node);
     schedule(s, 0, 8, fire_death, 0);
     schedule(s, 14, 22, fire_death, 1);

@@ -68,7 +68,8 @@ struct options {
     const char *nodes;   /* a number, or "auto" */
     uint32_t node_count; /* That number. For "auto" it is 0, and the caller fills it in. */
     bool only_checks;
-    uint16_t maxmemory_mask; /* a bit for each of maxmemory_databases */
+    bool is_zookeeper_plain_closed; /* --port 0 has emptied listen_zookeeper for good. */
+    uint16_t maxmemory_mask;        /* a bit for each of maxmemory_databases */
     const char *log_format;
     struct address_list listen; /* the first address is advertised to others */
     const char *peer;           /* --peer as given, or NULL */
@@ -78,7 +79,6 @@ struct options {
     struct address_list listen_cluster_tls;
     struct address_list listen_zookeeper;
     struct address_list listen_zookeeper_tls;
-    bool is_zookeeper_plain_closed; /* --port 0 has emptied the first of these for good. */
     struct address_list listen_sentinel;
     struct address_list listen_sentinel_tls;
     const char *host;    /* --host as given, or NULL */

@@ -135,15 +135,17 @@ static void bring_forward(struct router_pipeline *pipeline, const struct router_
     struct list reads;
     list_init(&writes);
     list_init(&reads);
-    for (struct router_request *q = router_next_queued(pipeline, NULL); q != end;) {
-        struct router_request *next = router_next_queued(pipeline, q);
+    list_each_safe(link, &pipeline->queue) {
+        struct router_request *q = router_request_of(link);
+        if (q == end) {
+            break;
+        }
         if (q->subrequest->is_chosen) {
             list_remove(&q->link);
             list_append(q->subrequest->is_write ? &writes : &reads, &q->link);
         } else {
             reached("router: a loose command is passed over");
         }
-        q = next;
     }
     list_move_all(&writes, &reads);
     list_move_all(&writes, &pipeline->queue);

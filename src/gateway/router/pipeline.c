@@ -159,6 +159,7 @@ static void send_round(struct router *r,
         struct router_request *request = first_of(pipeline);
         router_dequeue(request);
         if (pipeline->span.is_by_key) {
+            ensure(request->subrequest != NULL);
             has_leader = router_target_of(r, request->subrequest->route) != 0;
         }
         router_start_deadline(r, request, has_leader);

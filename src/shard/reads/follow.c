@@ -167,9 +167,9 @@ static void answer(struct shard *s, struct list *reads, struct shard_request *r)
                                           r->read.copied_bytes > SHARD_TURN_REPLY_BYTES);
     enum read_step step = is_full || r->read.is_copied ? READ_IS_ANSWERED : run(s, r);
     is_full = is_full || (step == READ_IS_FULL && r->is_speculative);
-    if (is_full && r->read.coordinates && shard_is_turn_full(s)) {
-        refuse_reads_with_token(reads, r); /* The leader keeps a reserve for it. */
-    } else if (step == READ_IS_ANSWERED || is_full) {
+    /* The leader keeps a reserve for reads of the tree. */
+    bool needs_reserve = is_full && r->read.coordinates && shard_is_turn_full(s);
+    if ((step == READ_IS_ANSWERED || is_full) && !needs_reserve) {
         if (!is_full) {
             s->stats->reads_stale += r->freshness.is_fresh ? 1 : 0;
             s->stats->reads_followed += r->freshness.is_fresh ? 0 : 1;
