@@ -149,7 +149,7 @@ static bool take_record(struct catalog *c, struct bytes record, struct evict_cha
 {
     struct limit_options *o = &c->limit;
     bool is_exact = record.size > 0 && record.data[0] == EXACT_MARK;
-    bool is_there = evict_change_read(bytes_from(record, is_exact ? 1 : 0), out);
+    bool is_there = evict_change_read(is_exact ? bytes_from(record, 1) : record, out);
     if (is_there && !is_exact && o->binary_bytes > 0 &&
         o->binary_bytes == out->values[EVICT_FIELD_MAX_BYTES]) {
         o->given.values[EVICT_FIELD_MAX_BYTES] = o->binary_bytes;
