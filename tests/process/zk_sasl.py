@@ -65,7 +65,8 @@ def issue(name: str, subject: str, string_mask: str = "utf8only") -> None:
 
 def java_tls(name: str) -> list[str]:
     """Returns the properties with which Java shows this certificate."""
-    store = Path(temp_dir(), "store.pem")
+    # ZooKeeper reads the file at its first handshake, so it must outlast the current test.
+    store = Path(path(f"{name}.crt")).with_suffix(".pem")
     store.write_text("".join(Path(path(f"{name}.{kind}")).read_text() for kind in ("key", "crt")))
     trust = [f"ssl.trustStore.location={path('ca.crt')}", "ssl.trustStore.type=PEM"]
     return [f"ssl.keyStore.location={store}", *trust, "ssl.hostnameVerification=false"]

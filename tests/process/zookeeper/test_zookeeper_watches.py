@@ -140,7 +140,7 @@ def test_watches_outlast_the_loss_of_the_majority():
 
 
 @long("src/gateway/watches/", "src/node/node_notify.c")
-def test_a_node_that_cannot_follow_closes_the_connections_with_watches():
+def test_a_node_that_takes_a_snapshot_serves_watches():
     small = ["--log-size", "2mb", "--buffer-memory", "16mb"]
     cluster = start(3, more=[*small, "--snapshot-rate", "1kb"])
     first, _, node = cluster.nodes
@@ -152,11 +152,11 @@ def test_a_node_that_cannot_follow_closes_the_connections_with_watches():
     taking = b"snapshots_taking:1"
     wait_until(lambda: taking in node.call("INFO", "everything"), WAIT_SECONDS, "a snapshot")
     plain, watching = zk.Client(node.zk_port), zk.Client(node.zk_port)
-    watching.send(zk.exists("/a", watch=True))
-    while watching.socket.recv(4096):
-        pass
+    check_eq(watching.call(zk.exists("/a", watch=True)).error, zk.NO_NODE, "the answer")
     plain.ok(zk.create("/a"))
-    check(zk.Client(first.zk_port, resume=watching).session != 0, "the session has ended")
+    watching.ok(zk.exists("/a"))
+    check_eq(watching.events, [(zk.CREATED, "/a")], "events")
+    check(taking in node.call("INFO", "everything"), "the snapshot has ended too early")
 
 
 run(
