@@ -28,7 +28,7 @@ from typing import Callable, NamedTuple, Optional, Union
 from lib import FOLDER, KEYS, REST_CORES, ROOT, RUN_SECONDS_MAX, VALUE_BYTES, Cell, Dougong, Figures
 from lib import Follower, Report, RespSystem, System, calibrate, joined, measured, record, run_bench
 from lib import run_together, running, together, typical
-from rivals import SIDE_BY_SIDE, Etcd, Redis, Valkey, WaitingRedis, add_systems, chosen
+from rivals import SIDE_BY_SIDE, Etcd, Kvrocks, Redis, Valkey, WaitingRedis, add_systems, chosen
 
 KINDS = (*SIDE_BY_SIDE, WaitingRedis, Etcd)
 FOLLOWER_SHARE = 0.8  # of what is required on the leader
@@ -40,6 +40,7 @@ CPU_SECONDS_MIN = 2
 SYNC_WRITERS = 3
 IN_MEMORY = "/dev/shm"
 VALUE = "x" * VALUE_BYTES
+KEY_BLANK = "#" * 12
 
 
 # ---- what clients send ---------------------------------------------------------------------------
@@ -53,6 +54,10 @@ def request(*words: object) -> bytes:
 def key() -> str:
     """As redis-benchmark names them."""
     return f"key:{random.randrange(KEYS):012d}"
+
+
+def value_blank(size: int) -> str:
+    return "~" * size
 
 
 def pairs(count: int) -> list[str]:
@@ -147,7 +152,18 @@ class Load(NamedTuple):
     each: int = 1  # commands that a unit counts as
 
 
-AnyCell = Union[Cell, Load]
+class Drawn(NamedTuple):
+    """One command, whose keys and values are drawn as it is sent: see bench/blanks.h."""
+
+    name: str
+    words: tuple[str, ...]
+    keys: int
+    order: str = "uniform"
+    clients: int = 50
+    pipeline: int = 1  # commands in one write
+
+
+AnyCell = Union[Cell, Load, Drawn]
 
 SET_1 = Cell("SET, 1 client", "set", 1, 1, False)
 SET_50 = Cell("SET, 50 clients", "set", 50, 1, False)
@@ -173,9 +189,10 @@ SCATTERED = Load("MSET of two random keys, 100 clients", "mset-2", 100, 1)
 class Goal(NamedTuple):
     cell: AnyCell
     beside: Union[str, AnyCell]  # a system's name, "sync", or a cell of dougong itself
-    by: str  # of Figures: rate is to be high, cpu_us and p50 are to be low
+    by: str  # of Figures: rate is to be high, the others are to be low
     required: Optional[float]  # None: only shown
     goal: Optional[float] = None
+    follower_share: float = FOLLOWER_SHARE
 
 
 GOALS = [
@@ -210,7 +227,7 @@ def piped(seconds: float) -> int:
 def build_load() -> Path:
     path = FOLDER / "load"
     source = ROOT / "bench/load.c"
-    words = ["cc", "-O2", "-std=c11", "-D_GNU_SOURCE", "-o", str(path), str(source)]
+    words = ["cc", "-O2", "-std=c11", "-D_GNU_SOURCE", "-o", str(path), str(source), "-lm"]
     subprocess.run(words, check=True)
     return path
 
@@ -244,6 +261,16 @@ class Client:
         rate, p50, p99 = map(float, done.stdout.split())
         return Figures(rate * load.each, p50, p99)
 
+    def draw(
+        self, system: System, cell: Drawn, requests: int, seconds_max: float = RUN_SECONDS_MAX
+    ) -> Figures:
+        source = save_units("drawn", [request(*cell.words) * cell.pipeline], cell.pipeline)
+        words = [self.program, "-k", cell.keys, "-o", cell.order, system.servers[0].port]
+        words += [cell.clients, 1, requests // cell.pipeline, source]
+        (text,) = run_together([list(map(str, words))], seconds_max)
+        rate, p50, p99, p999 = map(float, text.split())
+        return Figures(rate * cell.pipeline, p50, p99, p999=p999)
+
     def timed(self, system: System, load: Load, seconds: float) -> tuple[Figures, int]:
         """Returns the figures of a run of this length, and the number of its commands."""
         servers = system.servers if load.is_spread else system.servers[:1]
@@ -271,7 +298,7 @@ class Client:
 
 
 class Loaded:
-    """A system whose measure() takes both kinds of cells."""
+    """A system whose measure() takes all kinds of cells."""
 
     def __init__(self, system: System, client: Client) -> None:
         self.system = system
@@ -281,7 +308,7 @@ class Loaded:
         self.unmeasured_seconds = 0.0
 
     def can(self, cell: AnyCell) -> bool:
-        if isinstance(cell, Load):
+        if isinstance(cell, (Load, Drawn)):
             return isinstance(self.system, RespSystem)
         return self.system.can(cell)
 
@@ -301,6 +328,8 @@ class Loaded:
         self.system.find_leader()
         if isinstance(cell, Load):
             return self.client.measure(self.system, cell, requests)
+        if isinstance(cell, Drawn):
+            return self.client.draw(self.system, cell, requests)
         return self.system.measure(cell, requests)
 
     def count(self, cell: AnyCell, seconds: float) -> int:
@@ -422,6 +451,7 @@ TITLES = {
     Valkey.name: "Valkey",
     WaitingRedis.name: "Redis with WAIT",
     Etcd.name: "etcd",
+    Kvrocks.name: "Kvrocks",
     "zookeeper": "ZooKeeper",
     "sync": "4 KiB and fdatasync",
 }
@@ -457,13 +487,11 @@ def unit_text(goal: Goal, runs: list[Figures]) -> str:
     if not runs:
         return "–"
     value = getattr(typical(runs), goal.by)
-    return {"rate": f"{value:,.0f} /s", "p50": f"{value:.2f} ms", "cpu_us": f"{value:.1f} µs"}[
-        goal.by
-    ]
+    return {"rate": f"{value:,.0f} /s", "cpu_us": f"{value:.1f} µs"}.get(goal.by, f"{value:.2f} ms")
 
 
 def name_of(goal: Goal) -> str:
-    return goal.cell.name + {"rate": "", "p50": ", p50", "cpu_us": ", CPU"}[goal.by]
+    return goal.cell.name + {"rate": "", "cpu_us": ", CPU"}.get(goal.by, f", {goal.by}")
 
 
 def beside_name(goal: Goal) -> str:
@@ -484,7 +512,7 @@ def judge(goal: Goal, runs: Runs, name: str, missed: list[str]) -> str:
         record("ratios", cell=goal.cell.name, system=name, spread=spread(ratios))
     ratio, what, required = round(statistics.median(ratios), 2), name_of(goal), goal.required
     if required and name == Follower.name:
-        what, required = f"{what}, on a follower", round(FOLLOWER_SHARE * required, 2)
+        what, required = f"{what}, on a follower", round(goal.follower_share * required, 2)
     if not required or name == Valkey.name or is_met(goal, ratio, required):
         return f"{ratio:.2f}"
     missed.append(

@@ -81,6 +81,8 @@ class Figures(NamedTuple):
     p50: float  # milliseconds
     p99: float
     cpu_us: float = 0.0  # per request, of all server processes together
+    p999: float = 0.0
+    written: float = 0.0  # bytes to disk, per request
 
 
 _libc = ctypes.CDLL(None)
@@ -108,7 +110,7 @@ def free_port():
     sys.exit("bench: no free port found")
 
 
-def run_together(argvs):
+def run_together(argvs, seconds_max=RUN_SECONDS_MAX):
     """Load programs at the same time: their outputs."""
     running = []
     try:
@@ -123,7 +125,7 @@ def run_together(argvs):
                     preexec_fn=die_with_parent,
                 )
             )
-        texts = [process.communicate(timeout=RUN_SECONDS_MAX)[0] for process in running]
+        texts = [process.communicate(timeout=seconds_max)[0] for process in running]
     finally:
         for process in running:
             if process.poll() is None:
@@ -196,6 +198,11 @@ class Server:
             raise RuntimeError(f"{self.name} has ended")
         ticks = sum(map(int, stat_of(Path(f"/proc/{self.process.pid}"))[13:15]))
         return time.clock_gettime(clock.value) + ticks / os.sysconf("SC_CLK_TCK")
+
+    def written_bytes(self) -> int:
+        """What it has written to files, in whole pages, even if it deleted them before a sync."""
+        words = Path(f"/proc/{self.process.pid}/io").read_text().split()
+        return int(words[words.index("write_bytes:") + 1])
 
     def is_active(self):
         """Whether a thread runs, or waits for a core or for the disk."""
@@ -428,9 +435,10 @@ def measured(system, cell, requests, can_rest=True):
 
 
 def typical(runs):
-    """Medians, but the mean of the CPU time: background work falls into only a few of the runs."""
+    """Medians, but the means of the costs: background work falls into only a few of the runs."""
     medians = Figures(*map(statistics.median, zip(*runs)))
-    return medians._replace(cpu_us=statistics.mean(figures.cpu_us for figures in runs))
+    means = Figures(*map(statistics.mean, zip(*runs)))
+    return medians._replace(cpu_us=means.cpu_us, written=means.written)
 
 
 def run_cells(systems, cells, options):

@@ -2,7 +2,7 @@
  * A client that sends prepared bytes and measures: for what redis-benchmark cannot say, and fast
  * enough that the servers are what is measured. On Linux alone.
  *
- *     load PORT CLIENTS TASKS REQUESTS FILE [in-order | RATE [TIMES]]
+ *     load [-k KEYS [-o ORDER]] PORT CLIENTS TASKS REQUESTS FILE [in-order | RATE [TIMES]]
  *
  * FILE has units: how many bytes and how many replies (u32 each, of this machine), then the bytes.
  * Each of CLIENTS connections has TASKS units under way; as soon as all replies to one have come
@@ -14,6 +14,10 @@
  *
  * REQUESTS may be a time, such as 2.5s. No unit starts after it, and the number of units is printed
  * as a fourth figure.
+ *
+ * With -k the units have blanks (see blanks.h) for keys from 0 to KEYS - 1, whose ORDER is uniform,
+ * zipf, sequential or shuffled. A nil reply is then an error, and the 99.9th percentile is printed
+ * as the last figure.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -30,6 +34,9 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "blanks.h"
+
+#define USAGE "[-k KEYS [-o ORDER]] PORT CLIENTS TASKS REQUESTS FILE [in-order | RATE [TIMES]]"
 #define EVENTS 256
 #define READ_BYTES 65536u
 #define SILENCE_NS UINT64_C(20000000000)
@@ -73,7 +80,6 @@ static size_t task_count;
 static uint64_t to_start; /* units */
 static uint64_t done;
 static float *times_ms;
-static uint64_t random_state = 88172645463325252u;
 
 static void fail(const char *what)
 {
@@ -102,10 +108,7 @@ static const struct unit *next_unit(void)
     if (is_in_order) {
         return &units[taken++ % unit_count];
     }
-    random_state ^= random_state << 13;
-    random_state ^= random_state >> 7;
-    random_state ^= random_state << 17;
-    return &units[random_state % unit_count];
+    return &units[next_random() % unit_count];
 }
 
 static void read_units(const char *path)
@@ -121,6 +124,9 @@ static void read_units(const char *path)
         fail("cannot read the units");
     }
     (void)fclose(file);
+    if (key_count > 0 && memchr(all, '~', size) != NULL) {
+        make_text();
+    }
     units = take(malloc((size / 8 + 1) * sizeof *units));
     for (size_t at = 0; at + 8 <= size; unit_count++) {
         struct unit *u = &units[unit_count];
@@ -155,6 +161,9 @@ static size_t reply_size(const char *at, size_t size)
             (void)fprintf(stderr, "load: %.*s\n", (int)(end - line), line);
             exit(1);
         }
+        if (line[0] == '$' && number < 0 && key_count > 0) {
+            fail("a key is missing");
+        }
         if (line[0] == '*' && number > 0) {
             values += (uint64_t)number;
         } else if (line[0] == '$' && number >= 0) {
@@ -177,11 +186,15 @@ static void start_task(struct connection *c, uint64_t at_ns)
     const struct unit *u = next_unit();
     to_start--;
     c->tasks[(c->first + c->count++) % task_count] = (struct task){at_ns, u->replies};
-    if (c->out_size + u->size > c->out_capacity) {
+    if (c->out_size + u->size >= c->out_capacity) {
         c->out_capacity = 2 * (c->out_size + u->size);
         c->out = take(realloc(c->out, c->out_capacity));
     }
     memcpy(c->out + c->out_size, u->bytes, u->size);
+    if (key_count > 0) {
+        c->out[c->out_size + u->size] = '\0';
+        fill_blanks(c->out + c->out_size);
+    }
     c->out_size += u->size;
 }
 
@@ -345,6 +358,9 @@ static void run(struct connection *connections, size_t count, uint64_t requests)
     if (length_ns > 0) {
         printf(" %zu", (size_t)requests);
     }
+    if (key_count > 0) {
+        printf(" %.4f", (double)times_ms[requests * 999 / 1000]);
+    }
     putchar('\n');
 }
 
@@ -357,12 +373,37 @@ static void save_times(const char *path)
     }
 }
 
+static enum key_order key_order_of(const char *name)
+{
+    enum key_order order = UNIFORM;
+    while (strcmp(name, key_order_names[order]) != 0) {
+        if (++order == KEY_ORDERS) {
+            fail("the orders are uniform, zipf, sequential and shuffled");
+        }
+    }
+    return order;
+}
+
+static void read_options(int argc, char **argv)
+{
+    for (int option = 0; (option = getopt(argc, argv, "+k:o:")) != -1;) {
+        if (option == 'o') {
+            key_order = key_order_of(optarg);
+        } else if (option != 'k' || (key_count = strtoull(optarg, NULL, 10)) == 0) {
+            fail(USAGE);
+        }
+    }
+}
+
 int main(int argc, char **argv)
 {
+    read_options(argc, argv);
+    argc -= optind - 1;
+    argv += optind - 1;
     is_in_order = argc == 7 && strcmp(argv[6], "in-order") == 0;
     rate = argc == 7 || argc == 8 ? strtod(argv[6], NULL) : 0;
     if (argc != 6 && !is_in_order && rate <= 0) {
-        fail("PORT CLIENTS TASKS REQUESTS FILE [in-order | RATE [TIMES]]");
+        fail(USAGE);
     }
     if (rate > 0) {
         (void)signal(SIGTERM, on_signal);

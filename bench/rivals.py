@@ -1,14 +1,15 @@
-"""Redis, Valkey and etcd, as the benchmarks start and load them."""
+"""Redis, Valkey, Kvrocks and etcd, as the benchmarks start and load them."""
 
 import base64
 import json
+import os
 import re
 import shutil
 import sys
 import urllib.request
 
 from lib import VALUE_BYTES, Dougong, Figures, Follower, RespSystem, Server, System, free_port
-from lib import output_of, record, run_together, shares, together
+from lib import ROOT, output_of, record, run_together, shares, together
 
 AOF_REWRITE_BYTES_MIN = 64 << 20
 ETCD_KEY = b"key:000000000001"
@@ -90,6 +91,26 @@ class WaitingRedis(Redis):
 
     def can(self, cell):
         return False  # redis-benchmark cannot send the trailer
+
+
+class Kvrocks(RespSystem):
+    """One server, which does not sync. KVROCKS names another program than that of tools/setup."""
+
+    name = "kvrocks"
+    programs = (os.environ.get("KVROCKS", str(ROOT / "build/reference/kvrocks/bin/kvrocks")),)
+    more: tuple[str, ...] = ()  # options
+
+    def start(self) -> None:
+        (program,), port = self.programs, free_port()
+        record_version("Kvrocks", program)
+        argv = [program, "--bind", "127.0.0.1", "--port", str(port), "--dir", str(self.folder)]
+        argv += ["--log-dir", "stdout", "--workers", str(len(os.sched_getaffinity(0)))]
+        # It would otherwise keep three hours of its log for replicas.
+        argv += ["--rocksdb.wal_ttl_seconds", "0", "--rocksdb.wal_size_limit_mb", "0"]
+        self.servers.append(Server(self.name, port, [*argv, *self.more]))
+
+    def is_ready(self) -> bool:
+        return self.servers[0].ask(b"PING\r\n") == b"+PONG\r\n"
 
 
 def protobuf_bytes(field, value):
