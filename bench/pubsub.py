@@ -71,6 +71,7 @@ class Subscribed(Loaded):
 
     def measure(self, cell: AnyCell, requests: int) -> Figures:
         assert isinstance(cell, Load)
+        self.system.find_leader()
         path = save_units("units", [request("PUBLISH", CHANNEL, VALUE)])
         with ThreadPoolExecutor(1) as pool:
             started, cpu = time.monotonic(), time.thread_time()
