@@ -6,18 +6,65 @@ import random
 
 import zk
 from cluster import Cluster
-from lib import check_eq, run, wait_until
-from workloads import CLIENTS, PATIENCE_SECONDS, WORKLOADS, fill, run_round
+from lib import check, check_eq, run, wait_until
+from load import info
+from workloads import CLIENTS, PATIENCE_SECONDS, RELEASE, VALUE, WORKLOADS, Workload, check_replies
+from workloads import fill, run_round, script
 
 WATCHDOG_SECONDS = 600
+SUBSCRIBERS = 20  # on each node
+LARGE_BYTES = 16384
+COLD_CACHE = "4mb"
+COLD_KEYS = 60_000
+COLD_COLLECTIONS = 3000
+FIELDS = 10
+BATCH = 1000
 
 
-def train(groups, rounds, options):
+def text(size=100):
+    return random.randbytes(size // 2).hex()
+
+
+def lock_pair(i):
+    name = f"held:{i}"
+    return [("SET", name, "token", "NX", "PX", 3_600_000), script(RELEASE, 1, name, "token")]
+
+
+def cold(verb, kind, count, rest=tuple, pipeline=1):
+    return Workload(lambda _: [(verb, f"{kind}:{random.randrange(count)}", *rest())], pipeline, ())
+
+
+# These have no budgets of instructions.
+CACHED = {
+    "rpop": Workload(lambda _: [("RPOP", "active")], 1, ()),  # "take" has filled this list.
+    "lock": Workload(lock_pair, 1, ()),
+}
+PUBLISH = {"publish": Workload(lambda _: [("PUBLISH", "news", VALUE)], 1, ())}
+COLD = {
+    "get": cold("GET", "key", COLD_KEYS),
+    "get-16": cold("GET", "key", COLD_KEYS, pipeline=16),
+    "set": cold("SET", "key", COLD_KEYS, lambda: [text()]),
+    "set-16": cold("SET", "key", COLD_KEYS, lambda: [text()], 16),
+    "hset": cold("HSET", "hash", COLD_COLLECTIONS, lambda: [random.randrange(FIELDS), text()]),
+    "zadd": cold("ZADD", "zset", COLD_COLLECTIONS, lambda: [random.randrange(FIELDS), text()]),
+    "set-large": Workload(lambda i: [("SET", f"large:{i}", text(LARGE_BYTES))], 1, ()),
+    "get-large": Workload(lambda i: [("GET", f"large:{i}")], 1, ()),
+}
+
+
+def start(groups, options):
     cluster = Cluster(3, groups, ["--request-timeout", "60s", *options])
     cluster.spawn()
     cluster.wait_ready(seconds=PATIENCE_SECONDS)
-    fill(cluster)
-    for name, workload in WORKLOADS.items():
+    return cluster
+
+
+def stop(cluster):
+    check_eq(cluster.stop_all(), [0, 0, 0], "only a clean exit writes the profile")
+
+
+def run_workloads(cluster, workloads, rounds):
+    for name, workload in workloads.items():
         random.seed(name)
         numbers = itertools.count()
         for node in cluster.nodes:
@@ -27,7 +74,19 @@ def train(groups, rounds, options):
                 run_round(node, some, workload, numbers)
             for client in clients:
                 client.close()
-    check_eq(cluster.stop_all(), [0, 0, 0], "only a clean exit writes the profile")
+
+
+def train(groups, rounds, options):
+    cluster = start(groups, options)
+    fill(cluster)
+    run_workloads(cluster, WORKLOADS | CACHED, rounds)
+    # The messages are few enough to stay unread.
+    subscribers = [node.client(PATIENCE_SECONDS) for node in cluster.nodes * SUBSCRIBERS]
+    check_replies([client.call("SUBSCRIBE", "news") for client in subscribers])
+    run_workloads(cluster, PUBLISH, rounds)
+    for client in subscribers:
+        client.close()
+    stop(cluster)
 
 
 def test_one_group():
@@ -36,6 +95,24 @@ def test_one_group():
 
 def test_many_groups_with_threads():
     train(16, 3, ["--io-threads", "2", "--io-threads-always-active"])
+
+
+def test_cold_rows():
+    cluster = start(1, ["--io-threads", "1", "--cache-memory", COLD_CACHE])
+    random.seed("cold")
+    commands = [("SET", f"key:{i}", text()) for i in range(COLD_KEYS)]
+    for i in range(COLD_COLLECTIONS):
+        pairs = [word for field in range(FIELDS) for word in (field, text())]
+        commands += [("HSET", f"hash:{i}", *pairs), ("ZADD", f"zset:{i}", *pairs)]
+    random.shuffle(commands)
+    with cluster.nodes[0].client(PATIENCE_SECONDS) as client:
+        for at in range(0, len(commands), BATCH):
+            check_replies(client.pipeline(commands[at : at + BATCH]))
+    before = info(cluster.nodes[0])["store_cache_misses"]
+    run_workloads(cluster, COLD, 6)
+    misses = info(cluster.nodes[0])["store_cache_misses"] - before
+    check(misses > COLD_KEYS // 100, f"only {misses} rows were cold")
+    stop(cluster)
 
 
 def test_zookeeper():
@@ -57,7 +134,10 @@ def test_zookeeper():
             ]
             for _ in range(300):
                 check_eq({reply.error for reply in client.pipeline(requests)}, {0}, "the errors")
-    check_eq(cluster.stop_all(), [0, 0, 0], "only a clean exit writes the profile")
+    stop(cluster)
 
 
-run([test_one_group, test_many_groups_with_threads, test_zookeeper], WATCHDOG_SECONDS)
+run(
+    [test_one_group, test_many_groups_with_threads, test_cold_rows, test_zookeeper],
+    WATCHDOG_SECONDS,
+)
