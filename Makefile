@@ -68,7 +68,7 @@ help:
 	@echo 'make sim SEED=n           replay one simulated run, event by event'
 	@echo 'make soak SEEDS=from-to   many simulated runs'
 	@echo 'make fuzz                 five minutes of fuzzing for each parser'
-	@echo 'make bench                measure for 40 minutes; write the page on performance and bench/results.md'
+	@echo 'make bench                measure for 55 minutes; write the page on performance and bench/results.md'
 	@echo 'make setup | build | clean'
 
 setup:

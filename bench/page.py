@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Runs the parts that the templates name, and writes their pages, plots and the README's figures.
 
-    bench/run page                       both pages: about 40 minutes
+    bench/run page                       both pages: about 55 minutes
     bench/run page performance           docs/operate/performance.md: within 10 minutes
     bench/run page results               bench/results.md
     bench/run page PART...               only these parts, and the pages that show them
@@ -193,7 +193,11 @@ def filled(template: str, folder: Path, results: Results) -> str:
     blocks = {"@slower": slower, "@facts": fact_lines}
     lines: list[str] = []
     for line in template.splitlines():
-        if line.startswith("@part "):
+        if line.startswith("@part ") and line.split()[1] not in results:
+            lines.append(
+                f"This part has no figures; `bench/run page {line.split()[1]}` measures it."
+            )
+        elif line.startswith("@part "):
             lines += map(wrapped, part_lines(results[line.split()[1]], results))
         elif line.startswith("@run "):
             note = [*map(wrapped, exceptions("This section", results[line.split()[1]], results))]
@@ -245,11 +249,13 @@ def main() -> None:
             continue
         absent += [part.name for part in due if not options.render and not run(part)]
         results = saved(page)
-        if never := [part.name for part in own if part.name not in results]:
+        never = [part.name for part in own if part.name not in results]
+        # The summary's sentences are made of all its parts.
+        if never and (page == "performance" or not results):
             absent += never
             print(f"bench: {PAGES[page].name} stays as it is", file=sys.stderr)
         else:
-            render(page, {part.name: results[part.name] for part in own})
+            render(page, {part.name: results[part.name] for part in own if part.name in results})
     if absent:
         sys.exit(f"bench: figures are due; run: bench/run page {' '.join(dict.fromkeys(absent))}")
 
