@@ -1,5 +1,6 @@
 #include "znode/import.h"
 
+#include "base/level.h"
 #include "protocol/resp_writer.h"
 #include "znode/acl.h"
 #include "znode/edit.h"
@@ -41,12 +42,16 @@ bool znode_step_decode(struct bytes bytes, struct znode_step *out_step)
     out_step->nodes = (uint64_t)jute_i64(&d);
     out_step->zxid = (uint64_t)jute_i64(&d);
     out_step->multi = out_step->top = (struct bytes){0};
-    out_step->is_large = bytes.size > OLD_STEP_BYTES_MAX;
     if (d.has_failed || bytes.size > ZNODE_STEP_BYTES_MAX || kind < ZNODE_STEP_BEGIN ||
         kind >= ZNODE_STEP_END || out_step->run == 0 || out_step->zxid > ZNODE_LOADED_ZXID_MAX) {
         return false;
     }
     out_step->kind = (enum znode_step_kind)kind;
+    out_step->level = kind == ZNODE_STEP_FLUSH ? LEVEL_HOSTS : 0;
+    if (kind >= ZNODE_STEP_STAGE) {
+        out_step->level = LEVEL_SUBTREES;
+    }
+    bool is_large = bytes.size > OLD_STEP_BYTES_MAX;
     if (kind == ZNODE_STEP_STAGE || kind == ZNODE_STEP_REPLACE) {
         out_step->top = d.rest;
         return znode_stage_is_allowed(out_step->top);
@@ -56,8 +61,11 @@ bool znode_step_decode(struct bytes bytes, struct znode_step *out_step)
         d = znode_step_parts(out_step);
         for (struct znode_request part; znode_request_next(&d, &part);) {
             decoder_require(&d, part.opcode == ZK_LOAD);
-            out_step->is_large = out_step->is_large || part.data.size > LIMIT_ZNODE_REQUEST_BYTES;
+            is_large = is_large || part.data.size > LIMIT_ZNODE_REQUEST_BYTES;
         }
+    }
+    if (is_large) {
+        out_step->level = MAX(out_step->level, LEVEL_LARGE_ZNODES);
     }
     return decoder_is_done(&d);
 }

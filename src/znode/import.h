@@ -38,7 +38,7 @@ struct znode_step {
     uint64_t zxid;      /* OPEN and GRAFT: the source's last */
     struct bytes multi; /* LOAD, COMPARE and GRAFT: a request whose parts are all ZK_LOAD */
     struct bytes top;   /* only STAGE and REPLACE */
-    bool is_large;      /* Decoding sets this if the step needs LEVEL_LARGE_ZNODES. */
+    unsigned level;     /* Decoding sets this to the level that the step needs. */
 };
 
 void znode_step_append(struct buf *out, const struct znode_step *step);

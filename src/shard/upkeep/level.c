@@ -10,6 +10,7 @@
 #include "format/zk_message.h"
 #include "protocol/resp_writer.h"
 #include "shard/txn/internal.h"
+#include "znode/import.h"
 
 #define LEVEL_BYTES 4u /* size of the argument of LEVEL */
 /* A clock beyond the year 2109 is taken to be wrong, so that tokens stay far below 2^53. */
@@ -174,15 +175,18 @@ static void find_highest(struct bytes commands, struct need *highest)
     }
 }
 
-/* Decodes a command that has a single argument. */
+/* Decodes a command that has arguments, and gives the last one. */
 static bool read_internal(struct bytes command,
                           struct entry_command *out,
                           struct bytes *out_argument)
 {
     struct entry_reader reader;
     entry_reader_of(command, &reader);
-    return entry_next(&reader, out) == STATUS_OK &&
-           entry_next_arg(&reader, out_argument) == STATUS_OK;
+    bool is_read = entry_next(&reader, out) == STATUS_OK && out->arg_count > 0;
+    for (uint32_t i = 0; is_read && i < out->arg_count; i++) {
+        is_read = entry_next_arg(&reader, out_argument) == STATUS_OK;
+    }
+    return is_read;
 }
 
 /* Runs find_highest on the body of a transaction command. */
@@ -220,6 +224,17 @@ static bool has_large_request(struct bytes command)
            order.body.size > LIMIT_ZNODE_REQUEST_BYTES;
 }
 
+/* Gateways do not look into the step of an import, so only a confirmed level counts. */
+static unsigned level_of_step(const struct shard *s, struct bytes command)
+{
+    const uint32_t *confirmed = s->options.level_confirmed;
+    struct bytes argument;
+    struct entry_command c;
+    struct znode_step step;
+    bool is_read = read_internal(command, &c, &argument) && znode_step_decode(argument, &step);
+    return is_read && confirmed != NULL && step.level <= *confirmed ? step.level : 0;
+}
+
 bool shard_level_permits(struct shard *s, struct shard_request *r, const struct command *command)
 {
     if (s->state.level >= s->options.level_newest) {
@@ -230,6 +245,9 @@ bool shard_level_permits(struct shard *s, struct shard_request *r, const struct 
         find_highest_inside(r->bytes, &highest);
     } else if (command->argument == ARGUMENT_ZNODES && has_large_request(r->bytes)) {
         highest.level = LEVEL_LARGE_ZNODES;
+    } else if (command == command_by_id(COMMAND_ID_ZNODES)) {
+        unsigned level = level_of_step(s, r->bytes);
+        highest.level = MAX(highest.level, level);
     }
     if (highest.level <= s->state.level) {
         return true;

@@ -31,10 +31,7 @@ enum status shard_znodes_import(struct shard *s, const struct command_call *call
 {
     struct znode_step step;
     if (!bytes_equal_text(call->args[2], ZNODE_SUMMARY_KEY) || s->options.group != ZK_GROUP ||
-        !znode_step_decode(call->args[3], &step) ||
-        (step.is_large && s->state.level < LEVEL_LARGE_ZNODES) ||
-        (step.kind == ZNODE_STEP_FLUSH && s->state.level < LEVEL_HOSTS) ||
-        (step.kind >= ZNODE_STEP_STAGE && s->state.level < LEVEL_SUBTREES)) {
+        !znode_step_decode(call->args[3], &step) || step.level > s->state.level) {
         resp_write_error(call->reply, ZNODE_STEP_IS_MALFORMED);
         return STATUS_OK;
     }

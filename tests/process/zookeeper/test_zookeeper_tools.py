@@ -266,14 +266,8 @@ def test_steps_may_repeat_but_not_come_late():
     node = lone()
     step = functools.partial(take_step, node)
     large = [znode(data=bytes(700_000))] * 3
-    for bad in (
-        [0, 1],
-        [10, 1],
-        [BEGIN, 0],
-        [LOAD, 1],
-        [LOAD, 1, zk.delete("/a")],
-        [LOAD, 1, *large],
-    ):
+    check_says(step(LOAD, 1, *large), "has begun another")
+    for bad in [0, 1], [10, 1], [BEGIN, 0], [LOAD, 1], [LOAD, 1, zk.delete("/a")]:
         check_says(step(*bad), "malformed")
     check_says(step(BEGIN, 1, key="other"), "malformed")
     check_eq([step(BEGIN, 1), step(LOAD, 1, znode("/old"))], ["OK"] * 2, "a first run")

@@ -1,4 +1,5 @@
 /* Tests the sessions of ZooKeeper's clients, and the tree's place in a group (ZK-4 to ZK-8). */
+#include "znode/import.h"
 #include "znodes_world.h"
 
 static struct lock_stub renew(const struct zk_order *c)
@@ -530,6 +531,28 @@ TEST(a_deposed_leader_refuses_a_delayed_contender)
 }
 
 /* ---- large requests (ZK-29) ------------------------------------------------------------------ */
+
+TEST(a_step_of_an_import_raises_the_level_once_that_is_confirmed)
+{
+    static uint32_t confirmed;
+    struct znode_step step = {.kind = ZNODE_STEP_STAGE, .run = 1, .top = bytes_of_text("/a")};
+    begin();
+    here->shard->options.level_confirmed = &confirmed;
+    packet.size = 0;
+    znode_step_append(&packet, &step);
+    struct bytes args[] = {bytes_of_text("DOUGONG"),
+                           bytes_of_text("ZNODES"),
+                           bytes_of_text(ZNODE_SUMMARY_KEY),
+                           buf_bytes(&packet)};
+    for (confirmed = LEVEL_SUBTREES - 1; confirmed <= LEVEL_SUBTREES; confirmed++) {
+        struct ask a;
+        ask_args(here, &a, args, 4, (struct request_id){0}, 0);
+        await(here, &a);
+        check_reply(&a,
+                    confirmed < LEVEL_SUBTREES ? "-" ZNODE_STEP_IS_MALFORMED "\r\n" : "+OK\r\n");
+    }
+    end();
+}
 
 TEST(a_large_request_raises_the_level_and_its_pages_are_counted)
 {
