@@ -96,7 +96,7 @@ static enum status refuse_lost(struct take *t, bool is_any_left)
     bool is_one = memchr(shown.data, ',', shown.size) == NULL;
     return error_set(&t->link->error,
                      STATUS_BUSY,
-                     "%s %.*s%s %s no majority; %s",
+                     "%s %.*s%s %s no majority, or too much load to answer; %s",
                      is_one ? "group" : "the groups",
                      (int)shown.size,
                      (const char *)shown.data,
