@@ -86,7 +86,14 @@ class Site(Distant):
         return self.nodes[min(set(row["voting"]) - {row["leader"]}) - 1]
 
     def back_up(self) -> None:
-        self.follower().verb("backup", Path(temp_dir(), "backup.dgb"))
+        """Its commands wait like any others, so it may give up while the backlog lasts."""
+        words = self.follower().verb_words("backup", Path(temp_dir(), "backup.dgb"))
+
+        def succeeds() -> bool:
+            done = subprocess.run(words, capture_output=True, timeout=PATIENCE_SECONDS)
+            return done.returncode == 0
+
+        wait_until(succeeds, PATIENCE_SECONDS, "the backup succeeds")
 
     def move_replica(self) -> None:
         """The node without a replica gets one."""
@@ -95,8 +102,17 @@ class Site(Distant):
         self.wait_voters([node for node in self.nodes if node is not follower], PATIENCE_SECONDS)
 
     def split(self) -> None:
+        """A split is called off when it has waited for 10 s, so this asks for it until it holds."""
         check_served([self.leader().call("DOUGONG", "SPLIT", 1)])
-        wait_until(lambda: 2 in self.leaders(), PATIENCE_SECONDS, "the group splits")
+
+        def has_split() -> bool:
+            time.sleep(1)
+            if 2 in self.leaders():
+                return True
+            self.leader().call("DOUGONG", "SPLIT", 1)
+            return False
+
+        wait_until(has_split, PATIENCE_SECONDS, "the group splits")
 
     def hand_over(self) -> None:
         heir = self.follower()
@@ -125,6 +141,11 @@ def pipeline(count: int) -> Commands:
     return [COSTLY] * count
 
 
+def parts(count: int) -> list[int]:
+    """A command with more than about 200 of the sets would be refused as too large."""
+    return [min(count - done, 100) for done in range(0, count, 100)]
+
+
 def large_znodes(top: str) -> list[Any]:
     data = LARGE_VALUE[:1_000_000]
     return [zk.create(f"{top}/", data * n, zk.SEQUENTIAL) for n in (1, 1, 3, 1) * 2]
@@ -144,8 +165,10 @@ KINDS = {
     "crowd": Kind(300, lambda n: [(*COSTLY, *[SET] * n)]),
     "flood": Kind(16, lambda n: [CHEAP] * 100 * n, size=1000, groups=1),
     "costly_reads": Kind(12, lambda n: [("SINTERCARD", 2, SET, SET + "2")] * n),
-    "long_write": Kind(1, lambda n: [("ZUNIONSTORE", COPY, n, *[SET] * n)]),
-    "long_read": Kind(4, lambda n: [("ZINTERCARD", 2 * n, *[SET, SET + "2"] * n)]),
+    "long_write": Kind(1, lambda n: [("ZUNIONSTORE", COPY, k, *[SET] * k) for k in parts(n)]),
+    "long_read": Kind(
+        4, lambda n: [("ZINTERCARD", 2 * k, *[SET, SET + "2"] * k) for k in parts(n)]
+    ),
     "multi": Kind(3, lambda n: multi(pipeline(n))),
     "short_scripts": Kind(8, lambda n: loop(30_000) * n),
     "long_scripts": Kind(4, lambda n: loop(10_000_000) * n),
