@@ -254,7 +254,7 @@ const struct option options_server_table[] = {
              "memory."},
     {"--cache-memory", "SIZE", OPTION_BYTES, offsetof(struct options, node.cache_memory),
      .topic = OPTION_TOPIC_RESOURCES,
-     .help = "memory for cached data: half for rows, half for blocks of RocksDB's files. At\n"
+     .help = "memory for cached data: up to half for rows, and blocks of RocksDB's files. At\n"
              "most the machine's or container's memory is used. Default: an eighth of the\n"
              "machine's or container's memory, and at least 64mb."},
     {"--maxmemory", "SIZE", OPTION_BYTES, offsetof(struct options, maxmemory),

@@ -98,6 +98,23 @@ enum status node_open_dir(struct node *node, struct error *error)
 
 /* ---- the store ------------------------------------------------------------------------------- */
 
+/* The row cache keeps this part of the memory for caches, however much the engine needs. */
+#define ROW_CACHE_PART_MIN 8u
+/* With the default cache, this is twice the machine's memory. */
+#define COLD_CACHES 16u
+#define COLD_BYTES_MIN ((uint64_t)8192 * MIB)
+#define COLD_DISK_PART 4u
+
+/*
+ * Zstandard saves a quarter of the space that LZ4 needs, but a read from the kernel's page cache
+ * takes two thirds longer. It pays once most reads wait for the disk anyway, or space gets short.
+ */
+static uint64_t cold_bytes(const struct node *node)
+{
+    uint64_t beyond_memory = MAX(COLD_CACHES * node->options.config.cache_memory, COLD_BYTES_MIN);
+    return MIN(beyond_memory, node->disk.watch.free / COLD_DISK_PART);
+}
+
 static enum status open_engine(struct node *node,
                                struct store_engine **out_engine,
                                struct error *error)
@@ -109,6 +126,8 @@ static enum status open_engine(struct node *node,
     struct store_rocks_options options = {
         .dir = node->store_dir,
         .cache_bytes = o->config.cache_memory / 2,
+        .spare_bytes = o->config.cache_memory / 2 - o->config.cache_memory / ROW_CACHE_PART_MIN,
+        .cold_bytes = cold_bytes(node),
         .open_files = o->store_files,
         .room_bytes = disk_room(&node->disk),
     };

@@ -109,6 +109,7 @@ struct store_engine_ops {
 
 struct store_engine {
     const struct store_engine_ops *ops;
+    _Atomic uint64_t borrowed_bytes; /* The row cache must leave this much to the engine. */
 };
 
 /* Appends a key to a key list, as a little-endian u32 size followed by the bytes. */
@@ -170,6 +171,8 @@ void store_engine_mem_miss(struct store_engine *e, uint64_t seed, unsigned per_m
 struct store_rocks_options {
     const char *dir;      /* created if missing; its parent exists */
     uint64_t cache_bytes; /* for data, index and filter blocks, and for memtables */
+    uint64_t spare_bytes; /* It may borrow this much more, if filters and indexes need it. */
+    uint64_t cold_bytes;  /* A larger store packs its last level with Zstandard. */
     uint64_t table_bytes; /* size of a compacted table; 0: derived from room_bytes */
     uint64_t room_bytes;  /* free space that a compaction should fit into; 0: no limit */
     /* This many tables stay open, plus a few during compaction. 0 means STORE_FILES_MAX. */

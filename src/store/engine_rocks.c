@@ -11,53 +11,24 @@
 #include "base/mem.h"
 #include "store/engine_rocks_internal.h"
 
-#define CACHE_BYTES_MIN (4u * MIB)
-#define CACHE_PART_BYTES (16u * MIB)
-#define CACHE_PART_BITS_MAX 6
-#define BLOCK_BYTES (4u * KIB)
-/*
- * Each new key asks the filters of several tables. A false match holds up its entry for a fetch,
- * and caches a useless block. These bits give 0.2 % of them, and the usual ten give 1 %.
- */
-#define BLOOM_BITS_PER_KEY 14.0
-/* This part of a memtable is a filter, which spares new keys the search of its skip list. */
-#define MEMTABLE_FILTER_RATIO 0.02
-/* These are one flush and one compaction. */
-#define BACKGROUND_JOBS 2
-/* With this many tables in level 0 of a large disk, RocksDB delays writes, and then stops them. */
-#define LEVEL_0_TABLES_SLOW 64
-#define LEVEL_0_TABLES_STOP 96
-/* On blocks of BLOCK_BYTES, higher levels of Zstandard mostly cost time. */
-#define ZSTD_LEVEL 1
-#define MEMTABLES_MAX 3
-/* The active memtable gets 1/MEMTABLE_SHARE of the engine's memory. */
-#define MEMTABLE_SHARE 8u
-/*
- * A memtable grows in this many blocks. Those of a large one are then mapped singly and go back to
- * the system after its flush, whereas RocksDB's blocks of 1 MiB would leave holes between others.
- */
-#define MEMTABLE_BLOCKS 8u
-#define MEMTABLE_BYTES_MIN (1u * MIB)
-#define MEMTABLE_BYTES_MAX (64u * MIB)
-/* Tables are sized so that about this many fit into room_bytes, up to RocksDB's default size. */
-#define ROOM_TABLES 16u
-#define TABLE_BYTES_MIN (1u * MIB)
-#define TABLE_BYTES_MAX (64u * MIB)
-#define LEVEL_BASE_TABLES 4u
-/* RocksDB starts a new manifest file when the current one reaches this size. */
-#define MANIFEST_BYTES (16u * MIB)
-/*
- * RocksDB keeps a message log in its directory, and fails an assertion when two messages could not
- * be written (on a full disk). At this log level it writes only its startup messages.
- */
-#define INFO_LOG_HEADERS 5
 /* A full disk is recognised by this strerror text inside RocksDB's message. */
 #define NO_SPACE_TEXT "No space left on device"
-#define BYTES_PER_SYNC (1u * MIB)
-/* Compactions read this much at once; block by block, a slow disk would delay write-backs. */
-#define READ_AHEAD_BYTES (2u * MIB)
 /* With rocksdb::kBlockCacheTier, a read that would need I/O fails, which we map to NOT_CACHED. */
 #define READ_TIER_MEMORY 1
+/* RocksDB 7.8 ignores that tier for partitions of an index, but reads no file after a deadline. */
+#define DEADLINE_PAST_US 1u
+/*
+ * Neighbours in a block have unrelated keys, and the row cache keeps the one that was wanted. So
+ * beyond the cache only one in so many reads fills it, which is enough for filters and indexes.
+ */
+#define FILL_EVERY 8u
+/*
+ * A worker repeats the search that has failed on the loop. So while more than a quarter of those
+ * fail, the loop tries only one in TRY_EVERY.
+ */
+#define MISS_WEIGHT 3u
+#define MISSES_MAX 128u
+#define TRY_EVERY 32u
 /* An iterator keeps old tables and memtables alive, so it serves only so many scans. */
 #define READER_SCANS_MAX 1024u
 /* A write loads the start of a row into the CPU cache this long before it copies it. */
@@ -79,7 +50,7 @@ static bool starts_with(const char *text, const char *with)
 
 static enum status status_from_rocks(const char *failure)
 {
-    if (starts_with(failure, "Result incomplete")) {
+    if (starts_with(failure, "Result incomplete") || starts_with(failure, "Operation timed out")) {
         return STATUS_NOT_CACHED;
     }
     if (strstr(failure, NO_SPACE_TEXT) != NULL) {
@@ -118,6 +89,15 @@ static const char *rocks_failure(struct store_engine *base)
 
 /* ---- reads ----------------------------------------------------------------------------------- */
 
+/*
+ * Turns off RocksDB's performance counters, a per-thread setting. We never read them, and counting
+ * a key comparison takes as long as the comparison.
+ */
+static void count_nothing(void)
+{
+    rocksdb_set_perf_level(rocksdb_disable);
+}
+
 static enum status get(struct engine_rocks *e,
                        const rocksdb_readoptions_t *options,
                        struct bytes key,
@@ -126,6 +106,7 @@ static enum status get(struct engine_rocks *e,
     if (key.size == 0) {
         return STATUS_NOT_FOUND; /* This row belongs to the tiny table. */
     }
+    count_nothing();
     char *failure = NULL;
     rocksdb_pinnableslice_t *slice =
         rocksdb_get_pinned(e->db, options, chars(key), key.size, &failure);
@@ -150,8 +131,14 @@ static enum status get(struct engine_rocks *e,
  */
 static enum status rocks_get(struct store_engine *base, struct bytes key, struct blob **out_value)
 {
+    struct engine_rocks *e = rocks_of(base);
     struct blob *value = NULL;
-    enum status s = get(rocks_of(base), rocks_of(base)->read_memory, key, &value);
+    if (e->misses > MISSES_MAX / 2 && ++e->skipped % TRY_EVERY != 0) {
+        return STATUS_NOT_CACHED;
+    }
+    enum status s = get(e, e->read_memory, key, &value);
+    e->misses =
+        s == STATUS_NOT_CACHED ? MIN(e->misses + MISS_WEIGHT, MISSES_MAX) : MAX(e->misses, 1) - 1;
     if (s != STATUS_OK) {
         return s;
     }
@@ -166,7 +153,10 @@ static enum status rocks_get(struct store_engine *base, struct bytes key, struct
 
 static enum status rocks_read(struct store_engine *base, struct bytes key, struct blob **out_value)
 {
-    return get(rocks_of(base), rocks_of(base)->read_all, key, out_value);
+    struct engine_rocks *e = rocks_of(base);
+    static _Thread_local unsigned reads;
+    bool fills = !atomic_load(&e->exceeds_cache) || reads++ % FILL_EVERY == 0;
+    return get(e, fills ? e->read_all : e->read_once, key, out_value);
 }
 
 static enum status rocks_read_once(struct store_engine *base,
@@ -346,15 +336,6 @@ static enum status reader_take(struct range_reader *r,
     return status == STATUS_NOT_FOUND ? STATUS_OK : status;
 }
 
-/*
- * Turns off RocksDB's performance counters, a per-thread setting. We never read them, and counting
- * a key comparison takes as long as the comparison.
- */
-static void count_nothing(void)
-{
-    rocksdb_set_perf_level(rocksdb_disable);
-}
-
 static enum status rocks_read_range(struct store_engine *base,
                                     const struct store_scan *scan,
                                     struct omap *out_rows,
@@ -456,6 +437,9 @@ static enum status rocks_write(struct store_engine *base, const struct store_bat
     char *failure = NULL;
     rocksdb_write(e->db, e->write, b, &failure);
     rocksdb_writebatch_destroy(b);
+    if (failure == NULL) {
+        rocks_adapt(e);
+    }
     return settle_write(e, failure);
 }
 
@@ -511,114 +495,6 @@ static uint64_t rocks_memory(struct store_engine *base)
 
 /* ---- opening and closing --------------------------------------------------------------------- */
 
-/*
- * Splits the block cache into as many separately locked parts as possible, each of at least
- * CACHE_PART_BYTES. RocksDB's default parts can be as small as 512 KiB; a block with a large value
- * would not fit and would be decompressed for every reader.
- */
-static rocksdb_cache_t *cache_create(uint64_t bytes)
-{
-    int bits = 0;
-    while (bits < CACHE_PART_BITS_MAX && bytes >> (bits + 1) >= CACHE_PART_BYTES) {
-        bits++;
-    }
-    rocksdb_lru_cache_options_t *options = rocksdb_lru_cache_options_create();
-    rocksdb_lru_cache_options_set_capacity(options, (size_t)bytes);
-    rocksdb_lru_cache_options_set_num_shard_bits(options, bits);
-    rocksdb_cache_t *cache = rocksdb_cache_create_lru_opts(options);
-    rocksdb_lru_cache_options_destroy(options);
-    return cache;
-}
-
-static void set_tables(rocksdb_options_t *options, uint64_t cache_bytes)
-{
-    rocksdb_block_based_table_options_t *tables = rocksdb_block_based_options_create();
-    rocksdb_cache_t *cache = cache_create(cache_bytes);
-    rocksdb_block_based_options_set_block_cache(tables, cache);
-    rocksdb_block_based_options_set_block_size(tables, BLOCK_BYTES);
-    rocksdb_block_based_options_set_cache_index_and_filter_blocks(tables, 1);
-    rocksdb_block_based_options_set_cache_index_and_filter_blocks_with_high_priority(tables, 1);
-    rocksdb_block_based_options_set_pin_l0_filter_and_index_blocks_in_cache(tables, 1);
-    rocksdb_block_based_options_set_filter_policy(
-        tables,
-        rocksdb_filterpolicy_create_bloom_full(BLOOM_BITS_PER_KEY));
-    rocksdb_options_set_block_based_table_factory(options, tables);
-    rocksdb_block_based_options_destroy(tables);
-    rocksdb_cache_destroy(cache);
-}
-
-/*
- * A compaction writes all its output before it deletes its input, and after a full disk RocksDB
- * starts no compaction that might not fit. So each step must fit into the space that is free then.
- * A step covers one table and about ten times as much in the LSM level below, or level 0 and all of
- * the next level.
- *
- * On a large disk such a step may take many seconds. A second compaction then merges the tables
- * that arrive in level 0, and more of them may wait than by default. Once RocksDB delays writes, a
- * write-back soon takes longer than clients wait.
- */
-static void set_steps(rocksdb_options_t *options, uint64_t room_bytes)
-{
-    uint64_t table = room_bytes / ROOM_TABLES;
-    table = MAX(table, TABLE_BYTES_MIN);
-    if (room_bytes > 0 && table < TABLE_BYTES_MAX) {
-        rocksdb_options_set_target_file_size_base(options, table);
-        rocksdb_options_set_max_bytes_for_level_base(options, LEVEL_BASE_TABLES * table);
-        rocksdb_options_set_max_compaction_bytes(options, ROOM_TABLES / 2 * table);
-    } else {
-        rocksdb_options_set_max_background_jobs(options, BACKGROUND_JOBS + 1);
-        rocksdb_options_set_level0_slowdown_writes_trigger(options, LEVEL_0_TABLES_SLOW);
-        rocksdb_options_set_level0_stop_writes_trigger(options, LEVEL_0_TABLES_STOP);
-    }
-}
-
-static void set_memory(rocksdb_options_t *options, uint64_t cache_bytes, uint64_t room_bytes)
-{
-    uint64_t bytes = MAX(cache_bytes, CACHE_BYTES_MIN);
-    uint64_t memtable = bytes / MEMTABLE_SHARE;
-    uint64_t most = room_bytes / ROOM_TABLES;
-    memtable = room_bytes > 0 && memtable > most ? most : memtable;
-    memtable = MAX(memtable, MEMTABLE_BYTES_MIN);
-    memtable = MIN(memtable, MEMTABLE_BYTES_MAX);
-    rocksdb_options_set_write_buffer_size(options, (size_t)memtable);
-    rocksdb_options_set_arena_block_size(options, (size_t)memtable / MEMTABLE_BLOCKS);
-    rocksdb_options_set_max_write_buffer_number(options, MEMTABLES_MAX);
-    rocksdb_options_set_memtable_prefix_bloom_size_ratio(options, MEMTABLE_FILTER_RATIO);
-    rocksdb_options_set_memtable_whole_key_filtering(options, 1);
-    /* Usually one memtable takes writes while a second one is being flushed. */
-    set_tables(options, bytes - 2 * memtable);
-}
-
-static rocksdb_options_t *options_create(const struct store_rocks_options *from)
-{
-    rocksdb_options_t *options = rocksdb_options_create();
-    rocksdb_options_set_create_if_missing(options, 1);
-    rocksdb_options_set_paranoid_checks(options, 1);
-    rocksdb_options_set_max_open_files(
-        options,
-        (int)(from->open_files > 0 ? from->open_files : STORE_FILES_MAX));
-    rocksdb_options_set_max_background_jobs(options, BACKGROUND_JOBS);
-    rocksdb_options_set_level_compaction_dynamic_level_bytes(options, 1);
-    rocksdb_options_set_compression(options, rocksdb_lz4_compression);
-    rocksdb_options_set_bottommost_compression(options, rocksdb_zstd_compression);
-    rocksdb_options_set_bottommost_compression_options(options, 0, ZSTD_LEVEL, 0, 0, 1);
-    rocksdb_options_set_bytes_per_sync(options, BYTES_PER_SYNC);
-    rocksdb_options_compaction_readahead_size(options, READ_AHEAD_BYTES);
-    rocksdb_options_set_max_manifest_file_size(options, MANIFEST_BYTES);
-    rocksdb_options_set_info_log_level(options, INFO_LOG_HEADERS);
-    rocksdb_options_set_keep_log_file_num(options, 1);
-    rocksdb_options_set_stats_dump_period_sec(options, 0);
-    rocksdb_options_set_stats_persist_period_sec(options, 0);
-    rocksdb_options_set_skip_stats_update_on_db_open(options, 1);
-    rocksdb_options_set_avoid_unnecessary_blocking_io(options, 1);
-    set_steps(options, from->room_bytes);
-    if (from->table_bytes > 0) {
-        rocksdb_options_set_target_file_size_base(options, from->table_bytes);
-    }
-    set_memory(options, from->cache_bytes, from->room_bytes);
-    return options;
-}
-
 static rocksdb_readoptions_t *readoptions_create(int tier)
 {
     rocksdb_readoptions_t *options = rocksdb_readoptions_create();
@@ -640,6 +516,7 @@ static void rocks_destroy(struct store_engine *base)
     rocksdb_writeoptions_destroy(e->write);
     rocksdb_flushoptions_destroy(e->flush);
     rocksdb_options_destroy(e->options);
+    rocksdb_cache_destroy(e->cache);
     rocks_compact_deinit(e);
     mem_free(e);
 }
@@ -668,9 +545,10 @@ enum status store_engine_rocks_create(const struct store_rocks_options *options,
 {
     struct engine_rocks *e = mem_alloc_zero(sizeof *e);
     e->base.ops = &rocks_ops;
-    e->options = options_create(options);
+    rocks_options_init(e, options);
     rocks_compact_init(e);
     e->read_memory = readoptions_create(READ_TIER_MEMORY);
+    rocksdb_readoptions_set_deadline(e->read_memory, DEADLINE_PAST_US);
     e->read_all = readoptions_create(0);
     e->read_once = readoptions_create(0);
     rocksdb_readoptions_set_fill_cache(e->read_once, 0);
@@ -681,6 +559,7 @@ enum status store_engine_rocks_create(const struct store_rocks_options *options,
     char *failure = NULL;
     e->db = rocksdb_open(e->options, options->dir, &failure);
     if (failure == NULL && !options->is_temporary) {
+        rocks_adapt(e);
         failure = rocks_compact_start(e);
     }
     if (failure != NULL) {

@@ -138,17 +138,12 @@ static char *ensure_tiny_table(struct engine_rocks *e)
     return failure;
 }
 
-/* The option takes effect even if RocksDB fails to note it in its files, which we never read. */
 static void set_paused(struct engine_rocks *e, bool is_paused)
 {
     if (e->is_paused == is_paused) {
         return;
     }
-    const char *name = "disable_auto_compactions";
-    const char *value = is_paused ? "true" : "false";
-    char *failure = NULL;
-    rocksdb_set_options(e->db, 1, &name, &value, &failure);
-    rocksdb_free(failure);
+    rocks_set_option(e, "disable_auto_compactions", is_paused ? "true" : "false");
     e->is_paused = is_paused;
 }
 

@@ -10,15 +10,29 @@
 
 struct range_reader;
 
+/* These are the options that follow the size of the store, and their bounds. */
+struct rocks_growth {
+    uint64_t cache_bytes; /* of the block cache, without what it has borrowed */
+    uint64_t spare_bytes;
+    uint64_t cold_bytes;
+    uint64_t table_bytes;
+    uint64_t table_bytes_max;
+    bool is_cold;
+};
+
 struct engine_rocks {
     struct store_engine base;
     rocksdb_t *db;
     rocksdb_options_t *options;
+    rocksdb_cache_t *cache;
+    _Atomic bool exceeds_cache;         /* The tables are larger than that. */
     rocksdb_readoptions_t *read_memory; /* for the loop */
     rocksdb_readoptions_t *read_all;    /* for workers */
     rocksdb_readoptions_t *read_once;   /* for workers, past the block cache */
     rocksdb_writeoptions_t *write;
     rocksdb_flushoptions_t *flush;
+    unsigned misses;  /* Loop: this rises with reads that need I/O, and falls with the others. */
+    unsigned skipped; /* Loop: reads that were not tried */
     _Atomic int failure_state;
     char failure[FAILURE_BYTES]; /* the first final failure; constant after FAILURE_SET */
     /* These are the latest ranges given to rocks_compact. A thread takes them out to use them. */
@@ -30,6 +44,7 @@ struct engine_rocks {
     _Atomic bool is_steered; /* The one thread that has set this owns the fields below. */
     bool is_paused;          /* RocksDB starts no compactions of its own. */
     uint64_t errors_seen;    /* RocksDB's count of background errors at the last lift_error */
+    struct rocks_growth growth;
 };
 
 static inline struct engine_rocks *rocks_of(struct store_engine *e)
@@ -55,6 +70,13 @@ static inline bool rocks_is_flushing(struct engine_rocks *e)
 {
     return rocks_property(&e->base, "rocksdb.num-immutable-mem-table") > 0;
 }
+
+/* Creates e->options and e->cache. */
+void rocks_options_init(struct engine_rocks *e, const struct store_rocks_options *from);
+/* The option takes effect even if RocksDB fails to note it in its files, which we never read. */
+void rocks_set_option(struct engine_rocks *e, const char *name, const char *value);
+/* Fits the options to the size of the store. It may block. */
+void rocks_adapt(struct engine_rocks *e);
 
 /* Call this when a write or sync got NO_SPACE. It pauses compactions until rocks_compact. */
 void rocks_make_way(struct engine_rocks *e);

@@ -4,6 +4,7 @@ store_lib = static_library(
         'engine_mem.c',
         'engine_rocks.c',
         'engine_rocks_compact.c',
+        'engine_rocks_options.c',
         'engine_rocks_orphans.c',
         'frozen.c',
         'row_cache.c',

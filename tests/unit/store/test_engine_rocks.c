@@ -126,6 +126,78 @@ TEST(a_series_keeps_its_snapshot_and_reads_a_large_neighbour_once)
     place_deinit(&place);
 }
 
+/* The top level of each index is cached, but none of its partitions. */
+TEST(the_loop_reads_no_file)
+{
+    struct place place;
+    place_init(&place, ENGINE_ROCKS);
+    struct store_engine *engine = place_open(&place);
+    struct engine_rocks *e = rocks_of(engine);
+    fill(engine, 0, 2000, 4000);
+    rocksdb_compact_range(e->db, NULL, 0, NULL, 0);
+    engine->ops->destroy(engine);
+    e = rocks_of(engine = place_open(&place));
+    rocksdb_cache_set_capacity(e->cache, 0);
+    rocksdb_cache_set_capacity(e->cache, MIB);
+    uint64_t start = bytes_read();
+    for (unsigned i = 0; i < 2000; i++) {
+        char key[16];
+        struct blob *found = NULL;
+        key_of(i, key);
+        CHECK_EQ(engine->ops->get(engine, bytes_of_text(key), &found), STATUS_NOT_CACHED);
+    }
+    CHECK(bytes_read() - start < KIB);
+    engine->ops->destroy(engine);
+    place_deinit(&place);
+}
+
+static uint64_t bytes_after_compaction(uint64_t cold_bytes)
+{
+    struct place place;
+    struct store_engine *engine = NULL;
+    struct error error;
+    struct omap rows = {0};
+    place_init(&place, ENGINE_ROCKS);
+    struct store_rocks_options options = {.dir = place.dir, .cold_bytes = cold_bytes};
+    CHECK_EQ(store_engine_rocks_create(&options, &engine, &error), STATUS_OK);
+    struct blob *digits = value_of(1, 100 * KIB);
+    for (size_t i = 0; i < digits->size; i++) {
+        digits->data[i] %= 16; /* Only Zstandard packs these. */
+    }
+    omap_put(&rows, bytes_of_text("key"), digits);
+    for (unsigned i = 0; i < 2; i++) {
+        CHECK_EQ(engine->ops->write(engine, &(struct store_batch){.rows = &rows}), STATUS_OK);
+        rocksdb_compact_range(rocks_of(engine)->db, NULL, 0, NULL, 0);
+    }
+    uint64_t bytes = rocks_property(engine, "rocksdb.live-sst-files-size");
+    omap_deinit(&rows);
+    engine->ops->destroy(engine);
+    place_deinit(&place);
+    return bytes;
+}
+
+TEST(only_a_cold_store_gets_zstandard)
+{
+    CHECK(bytes_after_compaction(MIB) > 85 * KIB);
+    CHECK(bytes_after_compaction(50 * KIB) < 65 * KIB);
+}
+
+TEST(filters_and_indexes_borrow_no_more_than_is_spare)
+{
+    struct place place;
+    place_init(&place, ENGINE_ROCKS);
+    struct store_engine *engine = place_open(&place);
+    struct engine_rocks *e = rocks_of(engine);
+    e->growth.cache_bytes = e->growth.spare_bytes = KIB;
+    fill(engine, 0, 100, 1);
+    CHECK(engine->borrowed_bytes == 0);
+    fill(engine, 100, 2000, 1);
+    CHECK(engine->borrowed_bytes == KIB);
+    CHECK_EQ(rocksdb_cache_get_capacity(e->cache), 2 * KIB);
+    engine->ops->destroy(engine);
+    place_deinit(&place);
+}
+
 /* ---- damage ---------------------------------------------------------------------------------- */
 
 struct file_name {
