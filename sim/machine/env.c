@@ -103,6 +103,9 @@ static uint64_t world_time_of(const struct sim_env *e, uint64_t us)
 static uint64_t now_us(struct env *env)
 {
     struct sim_env *e = sim_env_of(env);
+    if (e->place == SIM_PLACE_JOB) {
+        return clock_us(e) + e->job_read_us;
+    }
     sim_env_check_loop(e, "now_us");
     return clock_us(e);
 }

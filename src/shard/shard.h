@@ -77,6 +77,8 @@ struct shard_read {
     unsigned expiries_met;    /* how often it has found a key or fields due */
     uint64_t locking;         /* the last proposal that could change named locks when it arrived */
     bool coordinates;         /* It reads named locks or the tree. */
+    bool is_blocked;          /* At a follower, it waits for a worker as the first of its token. */
+    bool is_looked_up;        /* Its rows were looked for before it ran. */
     bool has_missed;          /* It has needed a fetch before. */
     bool is_copied;           /* Its copy or reader has completed the reply. */
     bool is_turned_away;      /* Its reader was given up, because others have large replies. */
@@ -93,6 +95,10 @@ struct shard_write {
     bool is_own;       /* The leader has made this write, which is DONE once it is gathered. */
 };
 
+struct shard_rider;
+/* Takes some riders, and returns false if it wants no more. */
+typedef bool shard_riders_fn(void *ctx, const struct shard_rider *riders, uint32_t count);
+
 /* The caller sets the fields above "private", zeroes the rest, and keeps all until done(). */
 struct shard_request {
     /*
@@ -108,6 +114,8 @@ struct shard_request {
     struct buf *reply; /* receives the reply before done() reports SHARD_DONE */
     /* This callback must not submit, because it may run in the middle of applying an entry. */
     void (*done)(struct shard_request *r, enum shard_verdict verdict);
+    /* A read that has riders shows them through this, so that its fetch brings their rows too. */
+    void (*show_riders)(const struct shard_request *r, shard_riders_fn *fn, void *ctx);
     /* Requests with the same nonzero token keep their order, whatever one of them waits for. */
     uint64_t order_token;
     bool is_continuation; /* Other requests may have come since the last with its order token. */

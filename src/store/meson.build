@@ -13,6 +13,7 @@ store_lib = static_library(
         'store_copy.c',
         'store_fetch.c',
         'store_keys.c',
+        'store_queues.c',
         'store_range.c',
         'store_seek.c',
         'store_write_back.c',

@@ -145,6 +145,16 @@ void row_cache_put(struct row_cache *c, struct bytes key, struct blob *value)
     use(c, e);
 }
 
+void row_cache_add(struct row_cache *c, struct bytes key, struct blob *value)
+{
+    uint64_t hash = omap_hash(key, c->seed);
+    if (find(c, key, hash) == NULL) {
+        entry_create(c, key, hash, value);
+    } else {
+        blob_unref(value);
+    }
+}
+
 void row_cache_remove(struct row_cache *c, struct bytes key)
 {
     struct row_cache_entry *e = find(c, key, omap_hash(key, c->seed));

@@ -35,6 +35,8 @@ bool row_cache_get_hashed(struct row_cache *c,
 void row_cache_prefetch(const struct row_cache *c, const uint64_t *hashes, unsigned count);
 /* Inserts or replaces a row. Copies the key and takes over the reference to value. */
 void row_cache_put(struct row_cache *c, struct bytes key, struct blob *value);
+/* Works like row_cache_put, but a row that is there already stays. */
+void row_cache_add(struct row_cache *c, struct bytes key, struct blob *value);
 void row_cache_remove(struct row_cache *c, struct bytes key);
 /* Works like row_cache_get_hashed, for a row that nobody will want after this turn. */
 bool row_cache_dismiss(struct row_cache *c,

@@ -34,9 +34,7 @@ void store_init(struct store *s,
     buf_init(&s->needed, BUF_MAX);
     list_init(&s->seen);
     list_init(&s->fetches);
-    for (unsigned i = 0; i < STORE_PRIORITY_COUNT; i++) {
-        list_init(&s->queues[i]);
-    }
+    store_queues_init(s);
     list_init(&s->writes_waiting);
     list_init(&s->snapshots);
     store_write_back_init(s);
@@ -50,6 +48,7 @@ void store_ready(struct store *s)
 
 void store_deinit(struct store *s)
 {
+    store_queues_deinit(s);
     omap_deinit(&s->active);
     omap_deinit(&s->writing_back);
     omap_deinit(&s->pinned);
@@ -388,7 +387,8 @@ bool store_is_busy(const struct store *s)
 {
     bool is_write_back_running = s->is_writing_back && !s->is_write_back_waiting;
     bool is_sync_running = s->is_syncing && !s->is_sync_waiting && !s->is_sync_write_back;
-    return is_write_back_running || is_sync_running || s->is_compacting || s->jobs > 0;
+    return is_write_back_running || is_sync_running || s->is_compacting || s->jobs > 0 ||
+           !list_is_empty(&s->read_jobs);
 }
 
 uint64_t store_memory(const struct store *s)

@@ -42,20 +42,24 @@
 #define STORE_WRITE_BUFFER_BYTES_MAX (4u * LIMIT_VALUE_BYTES)
 
 /*
- * At most this many fetches are in flight (being read, or waiting for the loop to take the result),
- * for readers and for prefetching entries respectively. Queued fetches hold only their keys.
+ * At most this many jobs are in flight (being read, or waiting for the loop to take the result) for
+ * the fetches of each priority. Queued fetches hold only their keys.
  */
 #define STORE_READS_MAX 32u
 #define STORE_AHEAD_MAX 16u
 #define STORE_URGENT_MAX 8u
-/* A long fetch is read in pieces of this many keys and rejoins the queue after each piece. */
+#define STORE_APPLY_MAX 16u
+/* A job reads at most this many keys. A long fetch rejoins its queue after as many. */
 #define STORE_READ_KEYS_MAX 64u
+/* A job gives its other keys back after this time, or after rows of this size. */
+#define STORE_READ_JOB_US 2000u
+#define STORE_READ_JOB_BYTES (256u * KIB)
 
 enum store_priority {
     STORE_PRIORITY_READ,   /* Fetches for readers queue in FIFO order. */
     STORE_PRIORITY_AHEAD,  /* Prefetches for entries have their own FIFO queue. */
     STORE_PRIORITY_URGENT, /* Reads that leases depend on have one too, and the workers of apply. */
-    STORE_PRIORITY_APPLY,  /* An entry is waiting for the rows, so the fetch does not queue. */
+    STORE_PRIORITY_APPLY,  /* An entry is waiting for the rows. */
     STORE_PRIORITY_COUNT,
 };
 
@@ -93,6 +97,15 @@ struct store_stats {
     uint64_t cache_misses;
 };
 
+/* Invariant: keys wait only while a job of this queue is running, whose end goes on with them. */
+struct store_queue {
+    struct list fetches;    /* struct store_fetch with keys that no job has taken */
+    struct list given_back; /* jobs that have ended before their last key */
+    uint64_t fresh_keys;    /* added since the queue was last served */
+    uint32_t running;       /* jobs */
+    uint32_t job_keys;      /* what the next job takes, by the speed of the last ones */
+};
+
 struct store {
     struct store_stats stats; /* read only */
     /* private */
@@ -123,10 +136,10 @@ struct store {
     bool is_syncing;               /* set from a sync's write-back until synced() */
     bool is_write_back_wanted;
     bool is_sync_wanted;
-    uint32_t jobs;                            /* running fetches, copies, range reads, writes */
-    struct list fetches;                      /* struct store_fetch that workers have begun */
-    struct list queues[STORE_PRIORITY_COUNT]; /* struct store_fetch waiting to be submitted */
-    uint32_t running[STORE_PRIORITY_COUNT];   /* fetches submitted to workers */
+    uint32_t jobs;       /* running fetches, copies, range reads, writes */
+    struct list fetches; /* struct store_fetch that workers have begun */
+    struct store_queue queues[STORE_PRIORITY_COUNT];
+    struct list read_jobs; /* those with workers */
     bool has_stopped_fetching;
     struct list snapshots;
     struct env_work write_back_work;
@@ -250,7 +263,7 @@ struct store_fetch {
     size_t same_bytes;    /* seeks: length of the common prefix */
     uint64_t rows_wanted; /* seeks: consecutive rows that the caller will visit */
     uint64_t passed_max;  /* seeks: skip limit of store_step; 0 for store_seek */
-    uint64_t bytes_max;   /* if not 0, the keys that follow this many bytes of rows are skipped */
+    uint64_t bytes_max; /* if not 0, any key but the first is skipped once the rows are so large */
     /* If set, no cache gets the rows. done() finds them in `rows`, as the engine had them. */
     bool is_once;
     struct omap rows; /* what the worker found; NULL: not there */
@@ -263,7 +276,9 @@ struct store_fetch {
     struct buf hidden;   /* keys that the worker may skip: deleted in the write buffer */
     size_t count;        /* number of the caller's keys */
     size_t keys_given;   /* bytes of `keys` that the caller added */
-    size_t keys_read;    /* bytes of `keys` that workers have processed */
+    size_t keys_read;    /* bytes of `keys` that jobs have taken */
+    size_t keys_taken;   /* their number */
+    size_t keys_open;    /* taken keys whose rows have not come yet */
     uint64_t rows_ahead; /* rows that a seek reads in its next job */
     struct omap newer;   /* requested rows that were written back during the fetch */
     struct list found;   /* struct store_seen: results of seeks */
@@ -277,6 +292,8 @@ void store_fetch_add(struct store_fetch *f, struct bytes key);
 /* Returns the number of keys added. */
 size_t store_fetch_count(const struct store_fetch *f);
 void store_fetch_start(struct store *s, struct store_fetch *f);
+/* Reads the keys of a started fetch that still wait with STORE_PRIORITY_APPLY. It is no seek. */
+void store_fetch_hurry(struct store_fetch *f);
 /* Frees memory and readies f for reuse. Call it before the start, after done() or on a dead env. */
 void store_fetch_deinit(struct store_fetch *f);
 

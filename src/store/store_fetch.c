@@ -32,7 +32,7 @@ size_t store_fetch_count(const struct store_fetch *f)
 
 static bool has_more(const struct store_fetch *f)
 {
-    return f->keys_read < f->keys.size && (f->bytes_max == 0 || f->rows.bytes < f->bytes_max);
+    return f->keys_read < f->keys.size;
 }
 
 static struct bytes next_key(const struct store_fetch *f, size_t *at)
@@ -44,20 +44,6 @@ static struct bytes next_key(const struct store_fetch *f, size_t *at)
 }
 
 /* ---- worker ---------------------------------------------------------------------------------- */
-
-static enum status read_one(struct store_fetch *f, struct bytes key)
-{
-    struct store_engine *engine = f->store->engine;
-    struct blob *value = NULL;
-    bool is_once = f->is_once && engine->ops->read_once != NULL;
-    enum status status = is_once ? engine->ops->read_once(engine, key, &value)
-                                 : engine->ops->read(engine, key, &value);
-    if (status == STATUS_OK || status == STATUS_NOT_FOUND) {
-        omap_put(&f->rows, key, value);
-        return STATUS_OK;
-    }
-    return status;
-}
 
 static enum status read_ahead(struct store_fetch *f, struct bytes from)
 {
@@ -81,7 +67,7 @@ static enum status read_ahead(struct store_fetch *f, struct bytes from)
     return status;
 }
 
-static void fetch_run(struct env_work *w)
+static void seek_run(struct env_work *w)
 {
     struct store_fetch *f = container_of(w, struct store_fetch, work);
     f->status = STATUS_OK;
@@ -89,8 +75,7 @@ static void fetch_run(struct env_work *w)
         return; /* All rows are in memory anyway. */
     }
     for (unsigned i = 0; i < STORE_READ_KEYS_MAX && has_more(f) && f->status == STATUS_OK; i++) {
-        struct bytes key = next_key(f, &f->keys_read);
-        f->status = f->is_seek ? read_ahead(f, key) : read_one(f, key);
+        f->status = read_ahead(f, next_key(f, &f->keys_read));
     }
 }
 
@@ -121,12 +106,9 @@ static void keep_rows(struct store_fetch *f)
         omap_put(&f->rows, item.key, item.value != NULL ? blob_ref(item.value) : NULL);
     }
     omap_deinit(&f->newer);
-    omap_each(item, &f->rows) {
-        struct blob *there = NULL;
-        s->stats.fetches++;
-        if (!row_cache_get(&s->cache, item.key, &there)) {
-            row_cache_put(&s->cache, item.key, item.value != NULL ? blob_ref(item.value) : NULL);
-        }
+    struct blob *value = NULL;
+    for (s->key.size = 0; omap_take(&f->rows, &s->key, &value); s->key.size = 0) {
+        row_cache_add(&s->cache, buf_bytes(&s->key), value);
     }
     omap_deinit(&f->rows);
 }
@@ -168,15 +150,6 @@ static bool keep_seen(struct store_fetch *f)
     return f->keys.size == size;
 }
 
-/* ---- queueing -------------------------------------------------------------------------------- */
-
-static const uint32_t running_max[STORE_PRIORITY_COUNT] = {
-    [STORE_PRIORITY_READ] = STORE_READS_MAX,
-    [STORE_PRIORITY_AHEAD] = STORE_AHEAD_MAX,
-    [STORE_PRIORITY_URGENT] = STORE_URGENT_MAX,
-    [STORE_PRIORITY_APPLY] = UINT32_MAX,
-};
-
 /*
  * The list of hidden keys is built only at submission, because many fetches may be queued. It
  * starts at the first seek. One that continues far from there reads more rows instead.
@@ -188,44 +161,12 @@ static void take_hidden(struct store_fetch *f)
     store_append_hidden(f->store, from, f->same_bytes, f->passed_max, &f->hidden);
 }
 
-static void submit(struct store_fetch *f)
+struct env_work *store_fetch_seek_job(struct store_fetch *f)
 {
-    struct store *s = f->store;
-    if (f->is_seek && f->keys_read >= f->keys_given && has_more(f)) {
+    if (f->keys_read >= f->keys_given && has_more(f)) {
         take_hidden(f);
     }
-    f->is_running = true;
-    f->work.crew = f->priority == STORE_PRIORITY_READ ? ENV_CREW_READ : ENV_CREW_APPLY;
-    s->running[f->priority]++;
-    list_remove(&f->link);
-    list_append(&s->fetches, &f->link);
-    env_work_submit(s->env, &f->work);
-}
-
-static void start_queued(struct store *s, enum store_priority priority)
-{
-    struct list *queue = &s->queues[priority];
-    while (s->has_stopped_fetching && list_take_first(queue) != NULL) {
-        s->jobs--;
-    }
-    while (s->running[priority] < running_max[priority] && !list_is_empty(queue)) {
-        submit(container_of(list_take_first(queue), struct store_fetch, queued));
-    }
-}
-
-void store_stop_fetching(struct store *s)
-{
-    s->has_stopped_fetching = true;
-    for (unsigned i = 0; i < STORE_PRIORITY_COUNT; i++) {
-        start_queued(s, (enum store_priority)i);
-    }
-}
-
-/* Queues the next piece of the fetch. */
-static void enqueue(struct store_fetch *f)
-{
-    list_append(&f->store->queues[f->priority], &f->queued);
-    start_queued(f->store, f->priority);
+    return &f->work;
 }
 
 /* ---- results --------------------------------------------------------------------------------- */
@@ -246,14 +187,6 @@ static bool order_write_buffer(struct store_fetch *f)
 
 static bool is_complete(struct store_fetch *f)
 {
-    if (f->is_once) {
-        f->store->stats.fetches += f->rows.count;
-        return true;
-    }
-    if (!f->is_seek) {
-        keep_rows(f);
-        return true;
-    }
     if (f->is_stale) {
         reached("store: a write-back overtakes a seek");
         store_seen_destroy_all(&f->found);
@@ -266,34 +199,50 @@ static bool is_complete(struct store_fetch *f)
     return order_write_buffer(f) && keep_seen(f);
 }
 
-static void fetch_done(struct env_work *w)
+static void finish(struct store_fetch *f)
+{
+    f->is_running = false;
+    list_remove(&f->link);
+    f->store->jobs--;
+    f->done(f);
+}
+
+void store_fetch_end(struct store_fetch *f)
+{
+    f->store->stats.fetches += f->rows.count;
+    if (f->is_once) {
+        omap_order(&f->rows, bytes_of("", 0));
+    } else if (f->store->has_cache) {
+        keep_rows(f);
+    }
+    finish(f);
+}
+
+static void seek_done(struct env_work *w)
 {
     struct store_fetch *f = container_of(w, struct store_fetch, work);
     struct store *s = f->store;
     f->is_running = false;
-    s->running[f->priority]--;
+    s->queues[f->priority].running--;
     buf_clear(&f->hidden, 0);
     if (f->status != STATUS_OK) {
         store_fail(s, "read");
-        return;
+    } else if (s->has_cache && (has_more(f) || !is_complete(f))) {
+        store_queue_add(f);
+    } else {
+        store_queue_serve(s, f->priority);
+        finish(f);
     }
-    if (s->has_cache && (has_more(f) || !is_complete(f))) {
-        enqueue(f);
-        return;
-    }
-    list_remove(&f->link);
-    s->jobs--;
-    start_queued(s, f->priority);
-    f->done(f);
 }
 
 void store_fetch_start(struct store *s, struct store_fetch *f)
 {
     ensure(!f->is_running);
     ensure(f->done != NULL);
-    ensure(f->rows.count == 0);
+    ensure(f->rows.count == 0 && (f->count > 0 || f->is_seek));
     f->store = s;
-    f->work = (struct env_work){.run = fetch_run, .done = fetch_done};
+    f->work = (struct env_work){.run = seek_run, .done = seek_done};
+    f->keys_taken = 0;
     f->keys_read = 0;
     f->keys_given = f->keys.size;
     f->rows_ahead = clamp_ahead(f->rows_wanted);
@@ -303,12 +252,13 @@ void store_fetch_start(struct store *s, struct store_fetch *f)
     buf_init(&f->hidden, BUF_UNBOUNDED);
     f->is_stale = false;
     omap_init(&f->rows);
+    f->rows.seed = s->seed;
     omap_init(&f->newer);
     list_init(&f->found);
     list_init(&f->link);
     list_init(&f->queued);
     s->jobs++;
-    enqueue(f);
+    store_queue_add(f);
 }
 
 void store_fetch_deinit(struct store_fetch *f)

@@ -47,6 +47,19 @@ void store_append_hidden(struct store *s,
                          uint64_t keys_max,
                          struct buf *keys);
 
+void store_queues_init(struct store *s);
+void store_queues_deinit(struct store *s);
+/* Gives workers the keys that have gathered during the turn. */
+void store_queues_flush(struct store *s);
+/* Queues a new fetch, or the next job of a seek. */
+void store_queue_add(struct store_fetch *f);
+/* Starts jobs for all that waits, as far as the limit of this priority allows. */
+void store_queue_serve(struct store *s, enum store_priority priority);
+/* Makes the job of a seek ready for submission. */
+struct env_work *store_fetch_seek_job(struct store_fetch *f);
+/* Ends a fetch that is no seek, whose `rows` are complete. */
+void store_fetch_end(struct store_fetch *f);
+
 /* Halts the node with the engine's error text. */
 void store_fail(struct store *s, const char *what);
 /* Tells running fetches that the rows in `writing_back` supersede what their workers read. */

@@ -6,6 +6,8 @@
 #define RETIRE_ROWS 512u
 /* A turn moves this many rows instead when the next write-back is urgent. */
 #define RETIRE_ROWS_HURRIED 4096u
+/* In each turn, the row cache gives the engine at most this much of what that has borrowed. */
+#define SHRINK_BYTES (128u * KIB)
 /* An operation that failed on a full disk is retried after this delay. */
 #define RETRY_US (200u * 1000u)
 
@@ -156,6 +158,9 @@ static void end_turn(struct store *s)
         bool is_hurried = s->is_write_back_wanted || s->is_sync_wanted || is_beyond(s, 2);
         retire(s, is_hurried ? RETIRE_ROWS_HURRIED : RETIRE_ROWS);
     }
+    /* Evicting all at once would stall the loop. */
+    uint64_t share = s->options.cache_bytes - s->engine->borrowed_bytes;
+    s->cache.bytes_max = MAX(share + SHRINK_BYTES, s->cache.bytes_max) - SHRINK_BYTES;
     row_cache_trim(&s->cache);
 }
 
@@ -196,6 +201,7 @@ void store_flush(struct store *s)
         return;
     }
     end_turn(s);
+    store_queues_flush(s);
     retry(s);
     if (s->is_writing_back || s->writing_back.count > 0 || s->is_sync_unfinished) {
         return;

@@ -330,6 +330,7 @@ static void submit_here(struct router *r, struct router_batch *b, struct list *l
             .memory = t->memory,
             .reply = &t->reply,
             .done = on_shard_done,
+            .show_riders = t->request->pipeline->riders > 0 ? router_show_riders : NULL,
             .order_token = b->order_token,
             .is_continuation = is_continuation,
             .may_follow = b->is_following,

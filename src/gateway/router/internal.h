@@ -529,6 +529,8 @@ void router_defer_subrequest(struct router *r, uint32_t group, struct router_req
 void router_create_deferred(struct router *r, struct router_pipeline *pipeline);
 /* Gives the first queued read its subrequest, and makes all others its riders. */
 void router_start_riders(struct router *r, struct router_pipeline *pipeline);
+/* Implements shard_request.show_riders. */
+void router_show_riders(const struct shard_request *read, shard_riders_fn *fn, void *ctx);
 /* Runs the riders of a read inside the shard's done(). Returns how many have their replies. */
 uint32_t router_run_riders(const struct router_subrequest *t);
 /* Finishes those, after the read that they came with. */

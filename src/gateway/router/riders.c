@@ -85,6 +85,17 @@ static uint32_t next_portion(const struct router_subrequest *t,
     return count;
 }
 
+void router_show_riders(const struct shard_request *read, shard_riders_fn *fn, void *ctx)
+{
+    const struct router_subrequest *t = container_of(read, struct router_subrequest, shard);
+    struct shard_rider riders[SHARD_RIDERS_MAX];
+    struct walk walk = {0};
+    bool goes_on = t->request != NULL && t->request->subrequest->next_part == NULL;
+    while (goes_on && walk.visited < t->request->pipeline->riders) {
+        goes_on = fn(ctx, riders, next_portion(t, &walk, riders));
+    }
+}
+
 /* More rows would displace each other, and would keep the loop from the answer (ROUTER-23). */
 void router_warm_riders(struct router *r)
 {

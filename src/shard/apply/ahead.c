@@ -1,8 +1,7 @@
 /*
- * Read-ahead fetches the rows that entries will need. A worker reads the rows of a single fetch
- * serially, so on a slow disk an entry would wait for the sum of its reads, and the next entry
- * would only then begin its own. Here each row gets its own fetch as soon as its entry enters the
- * log. Followers do the same, or they would fall behind in applying.
+ * Read-ahead fetches the rows of an entry as soon as it enters the log. They are then read during
+ * its sync, and beside the rows of earlier entries. Followers do the same, or they would fall
+ * behind in applying.
  *
  * While all rows are cached, entries are not inspected early. A cache miss turns read-ahead on
  * until SHARD_AHEAD_COMMANDS commands in a row have had no miss.
@@ -15,11 +14,9 @@
 
 struct ahead_fetch {
     struct store_fetch fetch;
-    struct list link; /* in read_ahead.buckets */
+    struct list link; /* in read_ahead.fetches */
     struct shard *shard;
-    /* This hash identifies the row. A row that collides is read when its entry is applied. */
-    uint32_t hash;
-    bool is_awaited;
+    uint64_t seed; /* This names the entry. One that is mistaken for it only waits longer. */
 };
 
 void shard_ahead_begin(struct shard *s)
@@ -38,68 +35,47 @@ static void on_fetched(struct store_fetch *fetch)
 {
     struct ahead_fetch *a = container_of(fetch, struct ahead_fetch, fetch);
     struct shard *s = a->shard;
-    bool is_awaited = a->is_awaited;
-    s->fetches->ahead.count--;
-    s->fetches->ahead.awaited -= is_awaited ? 1 : 0;
-    ensure(s->fetches->ahead.awaited <= s->fetches->ahead.count);
+    bool is_awaited = s->fetches->ahead.awaited == a;
+    s->fetches->ahead.rows -= store_fetch_count(fetch);
     forget(a);
     if (is_awaited) {
+        s->fetches->ahead.awaited = NULL;
         shard_resume_apply(s);
     }
 }
 
-static struct ahead_fetch *find(struct shard *s, uint32_t hash)
+bool shard_ahead_await(struct shard *s, struct bytes entry)
 {
-    list_each(link, &s->fetches->ahead.buckets[hash % SHARD_AHEAD_BUCKETS]) {
+    struct read_ahead *ahead = &s->fetches->ahead;
+    struct entry_reader reader;
+    if (ahead->rows == 0 || entry_read(entry, &reader) != STATUS_OK) {
+        return false;
+    }
+    list_each(link, &ahead->fetches) {
         struct ahead_fetch *a = container_of(link, struct ahead_fetch, link);
-        if (a->hash == hash) {
-            return a;
+        if (a->seed == reader.header.seed) {
+            ahead->awaited = a;
+            store_fetch_hurry(&a->fetch);
+            return true;
         }
     }
-    return NULL;
-}
-
-/* Finds or starts the fetch of this row. Returns NULL if there are too many fetches. */
-static struct ahead_fetch *start(struct shard *s, struct bytes row_key)
-{
-    uint32_t hash = row_key_hash(row_key);
-    struct ahead_fetch *a = find(s, hash);
-    if (a != NULL || s->fetches->ahead.count >= SHARD_AHEAD_MAX) {
-        return a;
-    }
-    a = mem_alloc_zero(sizeof *a);
-    a->fetch.done = on_fetched;
-    a->fetch.priority = STORE_PRIORITY_AHEAD;
-    a->shard = s;
-    a->hash = hash;
-    list_append(&s->fetches->ahead.buckets[hash % SHARD_AHEAD_BUCKETS], &a->link);
-    s->fetches->ahead.count++;
-    store_fetch_add(&a->fetch, row_key);
-    store_fetch_start(s->store, &a->fetch);
-    return a;
-}
-
-bool shard_ahead_await(struct shard *s, struct bytes row_key)
-{
-    struct ahead_fetch *a = start(s, row_key);
-    if (a != NULL && !a->is_awaited) {
-        a->is_awaited = true;
-        s->fetches->ahead.awaited++;
-    }
-    return a != NULL;
+    return false;
 }
 
 static bool read_ahead(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
-    struct shard *s = ctx;
+    struct ahead_fetch *a = ctx;
+    struct shard *s = a->shard;
     enum status damage = STATUS_OK;
     (void)is_written;
     if (shard_lacks_row(s, database, key, &damage)) {
         reached("shard: a row is read ahead of its entry");
         shard_ahead_begin(s);
-        (void)start(s, buf_bytes(&s->row_key));
+        store_fetch_add(&a->fetch, buf_bytes(&s->row_key));
+        s->fetches->ahead.rows++;
     }
-    return damage == STATUS_OK; /* Damage is reported when the entry is applied. */
+    /* Damage is reported when the entry is applied. */
+    return damage == STATUS_OK && s->fetches->ahead.rows < SHARD_AHEAD_MAX;
 }
 
 static void rehearse_body(struct shard *s, const struct txn_work *work)
@@ -131,23 +107,37 @@ static void read_entry_ahead(struct shard *s, struct bytes entry)
     if (entry_read(entry, &reader) != STATUS_OK) {
         return;
     }
+    struct ahead_fetch *a = mem_alloc(sizeof *a);
+    *a = (struct ahead_fetch){
+        .fetch = {.done = on_fetched,
+                  .priority = STORE_PRIORITY_AHEAD,
+                  .bytes_max = SHARD_AHEAD_BYTES},
+        .shard = s,
+        .seed = reader.header.seed,
+    };
+    list_append(&s->fetches->ahead.fetches, &a->link);
     for (uint32_t i = 0; i < reader.header.count && s->fetches->ahead.commands > 0; i++) {
         struct shard_command c;
         const uint8_t *at = reader.at;
-        if (s->fetches->ahead.count >= SHARD_AHEAD_MAX ||
+        if (s->fetches->ahead.rows >= SHARD_AHEAD_MAX ||
             shard_read_command(s, &s->args, &reader, &c) != STATUS_OK) {
-            return; /* An invalid command is reported when the entry is applied. */
+            break; /* An invalid command is reported when the entry is applied. */
         }
         s->fetches->ahead.commands--;
         if (!shard_fits_range(s, &c)) {
             continue; /* Its pages may be changing under the child. */
         }
-        (void)shard_each_key(s, &c, read_ahead, s);
+        (void)shard_each_key(s, &c, read_ahead, a);
         if (c.command->argument == ARGUMENT_WORK || c.command->argument == ARGUMENT_OUTCOMES) {
             rehearse_inside(s, c.command, s->args.list[1]);
         } else {
             shard_rehearse(s, bytes_of(at, (size_t)(reader.at - at)), &c, s->args.list);
         }
+    }
+    if (store_fetch_count(&a->fetch) > 0) {
+        store_fetch_start(s->store, &a->fetch);
+    } else {
+        forget(a);
     }
 }
 
@@ -164,9 +154,7 @@ void shard_entry_arrived(void *owner, struct bytes entry)
 
 void shard_ahead_deinit(struct shard *s)
 {
-    for (unsigned i = 0; i < SHARD_AHEAD_BUCKETS; i++) {
-        while (!list_is_empty(&s->fetches->ahead.buckets[i])) {
-            forget(container_of(s->fetches->ahead.buckets[i].next, struct ahead_fetch, link));
-        }
+    list_each_safe(link, &s->fetches->ahead.fetches) {
+        forget(container_of(link, struct ahead_fetch, link));
     }
 }

@@ -106,12 +106,13 @@ MUST_CHECK enum status shard_prefetch_entry(struct shard *s,
                                             struct store_trail *trail);
 /*
  * Starts a fetch of the rows that the read lacks, if any. `view` is the view that the read ran on
- * and says where a range stopped; NULL means that the read has not run yet, and uses up one of
- * shard.early_reads.
+ * and says where a range stopped; NULL means that the read has not run yet.
  */
 void shard_fetch_read(struct shard *s, struct shard_request *r, const struct view_local *view);
 /* Does the same for a script's keys, as txn_key_append has written them. */
 void shard_fetch_script(struct shard *s, struct shard_request *r, struct bytes keys);
+/* After recent misses, fetches the rows of a read that has not run yet, and then returns true. */
+bool shard_fetch_early(struct shard *s, struct shard_request *r);
 /* Detaches a request that is about to end from its running fetch. */
 void shard_forget_fetch(struct shard_request *r);
 /* Returns true if the key's row is not cached. Leaves the row key in s->row_key. */
@@ -135,11 +136,8 @@ void shard_fetch_row(struct shard *s, struct bytes row_key);
 void shard_ahead_begin(struct shard *s);
 /* Implements replica_events.arrived. */
 void shard_entry_arrived(void *owner, struct bytes entry);
-/*
- * Makes the next entry wait for a read-ahead fetch of this row, starting one if necessary. Applying
- * resumes once all awaited rows are cached. Returns false if there are too many fetches.
- */
-MUST_CHECK bool shard_ahead_await(struct shard *s, struct bytes row_key);
+/* Returns true if rows of this entry are still being read ahead. Applying resumes afterwards. */
+MUST_CHECK bool shard_ahead_await(struct shard *s, struct bytes entry);
 
 /* ---- walk.c ---------------------------------------------------------------------------------- */
 /*

@@ -12,6 +12,9 @@
 #include "shard/txn/internal.h"
 
 #define ROW_KEYS_BYTES_KEPT (64u * KIB)
+/* A read waits for about this many rows of its riders at most, and for this many bytes. */
+#define RIDER_ROWS_MAX 256u
+#define RIDER_BYTES_MAX (1u * MIB)
 
 /* Describes a running fetch of rows that a read needs. */
 struct read_fetch {
@@ -44,7 +47,6 @@ bool shard_lacks_row(struct shard *s, uint8_t database, struct bytes key, enum s
 enum prefetch_mode {
     PREFETCH_MISSING, /* the rows that are not cached */
     PREFETCH_ALL,
-    PREFETCH_BESIDE, /* like MISSING, but in parallel read-ahead fetches where possible */
 };
 
 /* Collects row keys for one call of store_warm_cpu_cache. */
@@ -107,8 +109,7 @@ static enum status prefetch_gathered(struct prefetch *p)
     uint32_t cached = gather_end(p, keys);
     for (unsigned i = 0; i < p->count && damage == STATUS_OK; i++) {
         bool is_missing = (cached >> i & 1) == 0 && is_lacking_row(s, keys[i], &damage);
-        bool is_beside = is_missing && p->mode == PREFETCH_BESIDE && shard_ahead_await(s, keys[i]);
-        if (p->mode == PREFETCH_ALL || (is_missing && !is_beside)) {
+        if (p->mode == PREFETCH_ALL || is_missing) {
             store_fetch_add(p->fetch, keys[i]);
         }
     }
@@ -166,7 +167,7 @@ static enum status prefetch_commands(struct shard *s,
 
 void shard_resume_apply(struct shard *s)
 {
-    if (!s->fetches->is_entry_running && s->fetches->ahead.awaited == 0) {
+    if (!s->fetches->is_entry_running && s->fetches->ahead.awaited == NULL) {
         replica_resume(s->replica);
     }
 }
@@ -178,12 +179,6 @@ static void on_apply_fetched(struct store_fetch *fetch)
     s->fetches->is_entry_running = false;
     store_fetch_deinit(fetch);
     shard_resume_apply(s);
-}
-
-/* Returns true if the entry needs rows from its own fetch or from read-ahead fetches. */
-static bool is_lacking(const struct shard *s)
-{
-    return store_fetch_count(&s->fetches->entry) > 0 || s->fetches->ahead.awaited > 0;
 }
 
 /*
@@ -218,8 +213,11 @@ enum status shard_prefetch_entry(struct shard *s,
     if (!store_may_miss(s->store)) {
         return STATUS_OK;
     }
-    if (s->fetches->is_entry_running || s->fetches->ahead.awaited > 0) {
+    if (s->fetches->is_entry_running || s->fetches->ahead.awaited != NULL) {
         reached("shard: entry behind a fetch of an older one");
+        return STATUS_NOT_CACHED;
+    }
+    if (shard_ahead_await(s, entry)) {
         return STATUS_NOT_CACHED;
     }
     s->fetches->entry = (struct store_fetch){
@@ -227,10 +225,9 @@ enum status shard_prefetch_entry(struct shard *s,
         .priority = STORE_PRIORITY_APPLY,
     };
     bool is_again = s->fetches->missed_index == index;
-    enum prefetch_mode mode = is_again ? PREFETCH_MISSING : PREFETCH_BESIDE;
-    enum status status = prefetch_commands(s, entry, mode, trail, &walked);
+    enum status status = prefetch_commands(s, entry, PREFETCH_MISSING, trail, &walked);
     bool is_of_walk = prefetch_walk(s, index, entry, walked, &status);
-    if (status == STATUS_OK && !is_of_walk && is_lacking(s)) {
+    if (status == STATUS_OK && !is_of_walk && store_fetch_count(&s->fetches->entry) > 0) {
         if (is_again) {
             reached("shard: rows of an entry left before it applied");
             store_fetch_deinit(&s->fetches->entry);
@@ -241,7 +238,7 @@ enum status shard_prefetch_entry(struct shard *s,
     }
     if (status != STATUS_OK || store_fetch_count(&s->fetches->entry) == 0) {
         store_fetch_deinit(&s->fetches->entry);
-        return status == STATUS_OK && s->fetches->ahead.awaited > 0 ? STATUS_NOT_CACHED : status;
+        return status;
     }
     s->fetches->is_entry_running = true;
     store_fetch_start(s->store, &s->fetches->entry);
@@ -286,6 +283,18 @@ static struct read_fetch *fetch_create(struct shard *s, struct shard_request *r)
     return f;
 }
 
+static bool add_riders(void *ctx, const struct shard_rider *riders, uint32_t count)
+{
+    struct prefetch *p = ctx;
+    for (const struct shard_rider *r = riders; r < riders + count; r++) {
+        if (store_fetch_count(p->fetch) >= RIDER_ROWS_MAX ||
+            !command_each_key(r->command, r->args, r->arg_count, r->database, prefetch_one, p)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static enum status add_keys(struct shard *s,
                             const struct shard_request *r,
                             enum prefetch_mode mode,
@@ -297,6 +306,10 @@ static enum status add_keys(struct shard *s,
     prefetch_start(&p, s, fetch);
     p.mode = mode;
     (void)shard_each_key(s, &c, prefetch_one, &p);
+    if (r->show_riders != NULL && mode == PREFETCH_MISSING && p.damage == STATUS_OK) {
+        fetch->bytes_max = RIDER_BYTES_MAX;
+        r->show_riders(r, add_riders, &p);
+    }
     return p.damage == STATUS_OK ? prefetch_gathered(&p) : p.damage;
 }
 
@@ -357,10 +370,6 @@ void shard_fetch_read(struct shard *s, struct shard_request *r, const struct vie
         }
     } else {
         bool has_run = view != NULL;
-        if (!has_run) {
-            ensure(s->early_reads > 0);
-            s->early_reads--;
-        }
         status = add_keys(s,
                           r,
                           has_run && r->read.has_missed ? PREFETCH_ALL : PREFETCH_MISSING,
@@ -384,6 +393,17 @@ void shard_fetch_read(struct shard *s, struct shard_request *r, const struct vie
         s->early_reads = SHARD_AHEAD_COMMANDS;
     }
     store_fetch_start(s->store, &f->fetch);
+}
+
+bool shard_fetch_early(struct shard *s, struct shard_request *r)
+{
+    if (s->early_reads == 0 || r->read.has_missed || r->read.is_looked_up) {
+        return false;
+    }
+    s->early_reads--;
+    r->read.is_looked_up = true;
+    shard_fetch_read(s, r, NULL);
+    return r->read.fetch != NULL;
 }
 
 void shard_fetch_script(struct shard *s, struct shard_request *r, struct bytes keys)
@@ -448,9 +468,7 @@ void shard_fetch_init(struct shard *s)
 {
     list_init(&s->fetches->running);
     s->fetches->shard = s;
-    for (unsigned i = 0; i < SHARD_AHEAD_BUCKETS; i++) {
-        list_init(&s->fetches->ahead.buckets[i]);
-    }
+    list_init(&s->fetches->ahead.fetches);
     buf_init(&s->fetches->row_keys, (size_t)STORE_PREFETCH_MAX * ROW_KEY_BYTES_MAX);
     buf_init(&s->fetches->walk.from, ROW_KEY_BYTES_MAX + 1);
 }
@@ -475,14 +493,15 @@ void shard_fetch_deinit(struct shard *s)
 bool shard_fetch_is_idle(const struct shard *s)
 {
     const struct fetches *f = s->fetches;
-    return list_is_empty(&f->running) && !f->is_entry_running && f->ahead.count == 0;
+    return list_is_empty(&f->running) && !f->is_entry_running && f->ahead.rows == 0;
 }
 
 void shard_fetch_check(const struct shard *s)
 {
     const struct fetches *all = s->fetches;
     ensure(all->is_entry_running || store_fetch_count(&all->entry) == 0);
-    ensure(all->ahead.awaited <= all->ahead.count && all->ahead.count <= SHARD_AHEAD_MAX);
+    ensure(all->ahead.rows <= SHARD_AHEAD_MAX);
+    ensure((all->ahead.rows == 0) == list_is_empty(&all->ahead.fetches));
     list_each(link, &all->running) {
         const struct read_fetch *f = container_of(link, struct read_fetch, link);
         ensure(f->request == NULL || f->request->read.fetch == f);

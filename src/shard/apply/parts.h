@@ -5,18 +5,18 @@
 #include "command/events.h"
 #include "shard/shard_internal.h"
 
-/* At most this many read-ahead fetches are running or queued at a time. */
-#define SHARD_AHEAD_MAX 256u
-/* The hash table of read-ahead fetches has this many buckets. */
-#define SHARD_AHEAD_BUCKETS 64u
+/* At most this many rows are being read ahead of their entries. */
+#define SHARD_AHEAD_MAX 4096u
+/* Larger rows would push each other out of the cache before their entry is applied. */
+#define SHARD_AHEAD_BYTES (4u * MIB)
 /* After a cache miss, rows are prefetched for this many arriving commands. */
 #define SHARD_AHEAD_COMMANDS 4096u
 
-/* Invariant: awaited <= count <= SHARD_AHEAD_MAX (apply/ahead.c). */
+/* Invariant: rows <= SHARD_AHEAD_MAX (apply/ahead.c). */
 struct read_ahead {
-    struct list buckets[SHARD_AHEAD_BUCKETS]; /* struct ahead_fetch */
-    uint32_t count;
-    uint32_t awaited;  /* fetches that the next entry waits for */
+    struct list fetches;         /* struct ahead_fetch, in the order of their entries */
+    struct ahead_fetch *awaited; /* by the next entry, or NULL */
+    size_t rows;
     uint32_t commands; /* commands of arriving entries still to prefetch for */
 };
 

@@ -159,10 +159,26 @@ static void pass_on(const struct list *reads, const struct shard_request *r)
     }
 }
 
+/* The later reads of its order token wait with r, and have their rows fetched meanwhile. */
+static void block(struct shard *s, struct list *reads, struct shard_request *r)
+{
+    for (struct shard_request *q = next_with_token(reads, r); q != NULL;
+         q = next_with_token(reads, q)) {
+        (void)shard_fetch_early(s, q);
+    }
+    r->read.is_blocked = true;
+    r->read.since_us = env_now_us(s->env);
+    take_reads_with_token(reads, r, &s->follow->blocked);
+    watch_time(s);
+}
+
 /* Answers, refuses or blocks the first read of an order token, which removes it from `reads`. */
 static void answer(struct shard *s, struct list *reads, struct shard_request *r)
 {
-    struct follow *f = s->follow;
+    if (shard_read_is_busy(r)) {
+        block(s, reads, r);
+        return;
+    }
     bool is_full = !r->read.is_copied && (r->read.is_turned_away || shard_is_turn_full(s) ||
                                           r->read.copied_bytes > SHARD_TURN_REPLY_BYTES);
     enum read_step step = is_full || r->read.is_copied ? READ_IS_ANSWERED : run(s, r);
@@ -179,9 +195,7 @@ static void answer(struct shard *s, struct list *reads, struct shard_request *r)
         list_remove(&r->link);
         r->done(r, is_full ? SHARD_FULL : SHARD_DONE);
     } else if (step == READ_WAITS_FOR_WORKER && s->read_view.damage == STATUS_OK) {
-        r->read.since_us = env_now_us(s->env);
-        take_reads_with_token(reads, r, &f->blocked);
-        watch_time(s);
+        block(s, reads, r);
     } else {
         refuse_reads_with_token(reads, r); /* The leader has to answer. */
     }
@@ -196,6 +210,7 @@ void shard_follow_stale(struct shard *s, struct shard_request *r)
         request_of(blocked->prev)->order_token == r->order_token) {
         reached("shard: a stale read waits for an earlier one");
         list_append(blocked, &r->link);
+        (void)shard_fetch_early(s, r);
         return;
     }
     struct list alone;
@@ -204,26 +219,20 @@ void shard_follow_stale(struct shard *s, struct shard_request *r)
     answer(s, &alone, r);
 }
 
-/* Continues the reads whose workers have finished. They may block again. */
-static void run_blocked(struct shard *s)
+void shard_follow_resume(struct shard *s, struct shard_request *r)
 {
-    struct follow *f = s->follow;
-    struct list blocked;
-    list_take_all(&blocked, &f->blocked);
-    while (!list_is_empty(&blocked)) {
-        struct shard_request *r = request_of(blocked.next);
-        if (shard_read_is_busy(r)) {
-            take_reads_with_token(&blocked, r, &f->blocked);
-        } else {
-            answer(s, &blocked, r);
-        }
+    struct list reads;
+    list_init(&reads);
+    r->read.is_blocked = false;
+    take_reads_with_token(&s->follow->blocked, r, &reads);
+    while (!list_is_empty(&reads)) {
+        answer(s, &reads, request_of(reads.next));
     }
 }
 
 void shard_follow_run(struct shard *s)
 {
     struct follow *f = s->follow;
-    run_blocked(s);
     unsigned prefetched = 0;
     while (!list_is_empty(&f->waiting)) {
         struct shard_request *r = request_of(f->waiting.next);

@@ -203,6 +203,10 @@ enum read_step shard_try_read(struct shard *s,
     const struct view_local *v = &s->read_view;
     size_t reply_before = r->reply->size;
     ensure_slow(!shard_read_is_busy(r));
+    if (r->show_riders != NULL && shard_fetch_early(s, r)) {
+        reached("shard: a read waits for the rows of its riders");
+        return READ_WAITS_FOR_WORKER;
+    }
     if (run_on_view(s, c, wall_ms, r, r->reply) != COMMAND_NOT_CACHED) {
         r->changed_at = reads_only_objects(s, c) ? v->changed_at : VERSION_UNKNOWN;
         enum read_step step = finish(s, r, reply_before);
@@ -344,10 +348,9 @@ static enum read_step take_read(struct shard *s, struct shard_request *r)
 
 /* ---- riders ---------------------------------------------------------------------------------- */
 
-/* After cache misses a leader needs to see each read, so that it can fetch their rows together. */
 bool shard_takes_riders(const struct shard *s)
 {
-    return replica_is_leader(s->replica) ? s->early_reads == 0 : shard_can_follow(s);
+    return replica_is_leader(s->replica) || shard_can_follow(s);
 }
 
 /* Works like shard_decode. */
@@ -506,8 +509,9 @@ void shard_resume_read(struct shard *s, struct shard_request *r)
 {
     if (r->read.line != NULL && r->read.line->reads.next == &r->link) {
         run_line(s, r->read.line);
+    } else if (r->read.is_blocked) {
+        shard_follow_resume(s, r);
     }
-    shard_follow_run(s);
 }
 
 /* Proposal numbers only grow, so the line that waits for the oldest proposal comes first. */
@@ -533,14 +537,6 @@ static bool is_at_read_point(const struct shard *s, const struct shard_request *
            r->read.index <= replica_applied(s->replica);
 }
 
-/* After recent cache misses, this fetches a read's rows while it is still waiting to run. */
-static void fetch_early(struct shard *s, struct shard_request *r)
-{
-    if (s->early_reads > 0 && r->read.fetch == NULL && !r->read.has_missed) {
-        shard_fetch_read(s, r, NULL);
-    }
-}
-
 void shard_run_reads(struct shard *s)
 {
     unsigned prefetched = 0;
@@ -556,7 +552,7 @@ void shard_run_reads(struct shard *s)
         struct read_line *line = find_line(s, r->order_token);
         if (line != NULL) {
             stand_behind(line, r);
-            fetch_early(s, r);
+            (void)shard_fetch_early(s, r);
             continue;
         }
         enum read_step step = take_read(s, r);
@@ -658,7 +654,7 @@ void shard_submit_read(struct shard *s, struct shard_request *r, const struct sh
     } else {
         list_append(&s->reads->queue, &r->link);
     }
-    fetch_early(s, r);
+    (void)shard_fetch_early(s, r);
 }
 
 void shard_requeue_reads(struct shard *s, struct list *reads)

@@ -102,7 +102,7 @@ TEST(a_key_stays_gone_wherever_its_row_was)
         struct blob *row = NULL;
         begin(EVICT_ALLKEYS_LRU, 1);
         world_push_out(w);
-        w->store.cache.bytes_max = MIB;
+        w->store.options.cache_bytes = MIB;
         struct blob *name = blob_copy(shard_row_key(w->shard, 0, bytes_of_text("c")));
         struct bytes key = blob_bytes(name);
         row_cache_put(&w->store.cache, key, NULL);

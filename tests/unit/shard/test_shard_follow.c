@@ -206,6 +206,66 @@ TEST(riders_end_where_a_read_would_wait)
     world_stop(&w);
 }
 
+static void follow_cold(struct shard_world *w)
+{
+    world_start_missing(w, NULL, 1000);
+    check_command(w, "MSET k w l w m w", OK);
+    world_push_out(w);
+    world_lose(w);
+    w->replica.question = 1;
+}
+
+static void show_two_riders(const struct shard_request *r, shard_riders_fn *fn, void *ctx)
+{
+    (void)r;
+    for (unsigned i = 0; i < 2; i++) {
+        struct bytes args[ARGS_MAX];
+        size_t count = words_of(i == 0 ? "GET l" : "GET m", args);
+        struct shard_rider rider = {command_find(args, count), args, count, .resp = 2};
+        CHECK(fn(ctx, &rider, 1));
+    }
+}
+
+static void check_all_ride(struct shard_request *r, enum shard_verdict verdict)
+{
+    struct ask *a = container_of(r, struct ask, request);
+    CHECK_EQ(ride(a->world, a, "GET m"), 3u);
+    on_done(r, verdict);
+}
+
+/* NEED-2 */
+TEST(a_fetch_brings_the_rows_of_riders)
+{
+    struct shard_world w;
+    struct ask a;
+    follow_cold(&w);
+    ask(&w, &a, "GET k");
+    a.request.show_riders = show_two_riders;
+    a.request.done = check_all_ride;
+    told(&w, w.replica.index_applied);
+    CHECK(!a.is_done);
+    fake_env_run_all(&w.env);
+    check_reply(&a, VALUE("w"));
+    world_stop(&w);
+}
+
+TEST(rows_of_a_pipeline_are_fetched_together)
+{
+    struct shard_world w;
+    struct ask a[3];
+    follow_cold(&w);
+    get_in_chain(&w, &a[0], "GET k", 7);
+    get_in_chain(&w, &a[1], "GET l", 7);
+    get_in_chain(&w, &a[2], "GET m", 7);
+    told(&w, w.replica.index_applied);
+    CHECK_EQ(w.store.jobs, 3u);
+    fake_env_run_all(&w.env);
+    for (unsigned i = 0; i < 3; i++) {
+        check_reply(&a[i], VALUE("w"));
+    }
+    world_stop(&w);
+}
+
 /* Without an answer, or with a slow disk, the leader reads: also what comes a while later. */
 TEST(slow_follower_gives_up)
 {

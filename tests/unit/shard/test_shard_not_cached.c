@@ -12,7 +12,8 @@
 
 static unsigned fetches_under_way(struct shard_world *w)
 {
-    unsigned count = w->shard->fetches->ahead.count + (w->shard->fetches->is_entry_running ? 1 : 0);
+    const struct fetches *f = w->shard->fetches;
+    unsigned count = (unsigned)(f->ahead.rows + store_fetch_count(&f->entry));
     list_each(link, &w->shard->fetches->running) {
         count++;
     }
@@ -523,7 +524,7 @@ TEST(entry_is_asked_for_again)
     w.replica.is_held = false; /* an impatient replica */
     world_apply_all(&w);
     CHECK(w.replica.is_held);
-    CHECK_EQ(fetches_under_way(&w), 1u);
+    CHECK_EQ(fetches_under_way(&w), 2u); /* one for each entry */
     fake_env_run_all(&w.env);
     check_reply(&a[0], ":2\r\n");
     check_reply(&a[1], ":3\r\n");
@@ -601,15 +602,15 @@ TEST(rows_read_ahead_are_bounded)
         (void)snprintf(names[i], sizeof names[i], "k%u", i);
         args[i + 1] = bytes_of_text(names[i]);
     }
+    shard_ahead_begin(w.shard);
     ask_args(&w, &a, args, KEYS + 1, (struct request_id){0}, 0);
     shard_flush(w.shard);
     world_apply_all(&w);
-    CHECK_EQ(w.shard->fetches->ahead.count, SHARD_AHEAD_MAX);
-    CHECK(w.shard->fetches->is_entry_running);
+    CHECK_EQ(w.shard->fetches->ahead.rows, SHARD_AHEAD_MAX);
     fake_env_run_all(&w.env);
     check_reply(&a, ":0\r\n");
-    CHECK_EQ(w.replica.holds, 1u);
-    CHECK_EQ(w.shard->fetches->ahead.count, 0u);
+    CHECK_EQ(w.replica.holds, 2u);
+    CHECK_EQ(w.shard->fetches->ahead.rows, 0u);
     world_stop(&w);
 }
 

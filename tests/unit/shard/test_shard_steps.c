@@ -361,7 +361,7 @@ TEST(a_long_read_passes_the_cache_and_sees_one_moment)
     check_reply(&a, ":513\r\n");
     expect(&w, "RPUSH l last", ":514\r\n");
     world_push_out(&w);
-    w.store.cache.bytes_max = UINT64_MAX;
+    w.store.options.cache_bytes = UINT32_MAX;
     ask(&w, &read, "LPOS l last");
     tick(&w, 0);
     while (w.shard->readers->read_count == 0) {
@@ -401,8 +401,11 @@ TEST(the_pages_of_many_fields_are_fetched_together)
     ask_args(&w, &a, args, count, (struct request_id){0}, 0);
     shard_flush(w.shard);
     world_apply_all(&w);
-    for (unsigned jobs = 0; !a.is_done; jobs++) {
-        CHECK(jobs < 16 && fake_env_run(&w.env));
+    for (unsigned rounds = 0; !a.is_done; rounds++) {
+        CHECK(rounds < 16);
+        for (size_t jobs = w.env.job_count; jobs > 0; jobs--) {
+            CHECK(fake_env_run(&w.env));
+        }
     }
     check_reply(&a, ":0\r\n");
     world_stop(&w);

@@ -231,7 +231,6 @@ TEST(fetched_rows_stay_for_the_turn)
     world_deinit(&w);
 }
 
-/* A write-back completes between a fetch's read and its done(). The older row must not stay. */
 TEST(write_back_overtakes_a_fetch)
 {
     struct world w;
@@ -244,10 +243,11 @@ TEST(write_back_overtakes_a_fetch)
     store_fetch_add(&w.fetch, bytes_of_text("changed"));
     store_fetch_add(&w.fetch, bytes_of_text("deleted"));
     store_fetch_add(&w.fetch, bytes_of_text("added"));
+    w.store.queues[STORE_PRIORITY_READ].job_keys = 3;
     store_fetch_start(&w.store, &w.fetch);
     struct env_work *work = w.env.jobs[0];
     w.env.job_count = 0;
-    work->run(work); /* has read what was */
+    work->run(work); /* It has read the older rows, which must not stay. */
     put(&w, "changed", 2);
     put(&w, "added", 2);
     drop(&w, "deleted");

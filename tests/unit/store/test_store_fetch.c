@@ -114,7 +114,7 @@ TEST(readers_wait_in_order_and_writes_do_not)
     world_deinit(&w);
 }
 
-/* Between two pieces other fetches run, and a write-back may complete; its rows must win. */
+/* Between two pieces a write-back may complete; its rows must win. */
 TEST(long_fetch_is_read_in_pieces)
 {
     struct world w;
@@ -127,12 +127,9 @@ TEST(long_fetch_is_read_in_pieces)
         (void)snprintf(key, sizeof key, "%u", i);
         store_fetch_add(&w.fetch, bytes_of_text(key));
     }
+    w.store.queues[STORE_PRIORITY_READ].job_keys = STORE_READ_KEYS_MAX;
     store_fetch_start(&w.store, &w.fetch);
-    struct reader other;
-    reader_start(&other, &w, 1, STORE_PRIORITY_READ);
     CHECK(fake_env_run(&w.env));
-    CHECK(fake_env_run(&w.env));
-    CHECK_TEXT(fake_env_events(&w.env), "1\n");
     put(&w, "first", 2);
     store_write_back_soon(&w.store);
     store_flush(&w.store);
@@ -146,13 +143,129 @@ TEST(long_fetch_is_read_in_pieces)
     CHECK_EQ(get(&w, "first", &value), STATUS_NOT_CACHED);
     piece->run(piece);
     piece->done(piece);
-    CHECK_TEXT(fake_env_events(&w.env), "1\nfetched\n");
+    CHECK_TEXT(fake_env_events(&w.env), "fetched\n");
     CHECK_EQ(get(&w, "first", &value), STATUS_OK);
     CHECK_EQ(value->data[0], 2);
     CHECK_EQ(get(&w, "63", &value), STATUS_NOT_FOUND);
-    store_fetch_deinit(&other.fetch);
     world_deinit(&w);
 }
+
+/* ---- the size of jobs ------------------------------------------------------------------------ */
+
+static struct {
+    struct store_engine_ops ops;
+    struct fake_env *env;
+    uint64_t read_us;
+    size_t row_bytes;
+    unsigned reads;
+} disk;
+
+static enum status read_from_disk(struct store_engine *e, struct bytes key, struct blob **out_value)
+{
+    (void)e;
+    (void)key;
+    disk.reads++;
+    disk.env->now_us += disk.read_us;
+    *out_value = blob_create(disk.row_bytes);
+    return STATUS_OK;
+}
+
+static void start_fetch(struct world *w, unsigned count, unsigned distinct)
+{
+    char key[16];
+    store_flush(&w->store);
+    store_fetch_deinit(&w->fetch);
+    for (unsigned i = 0; i < count; i++) {
+        (void)snprintf(key, sizeof key, "%u", i % distinct);
+        store_fetch_add(&w->fetch, bytes_of_text(key));
+    }
+    disk.reads = 0;
+    fake_env_forget(&w->env);
+    store_fetch_start(&w->store, &w->fetch);
+}
+
+/* All rows exist, and the store has seen that they are read quickly. */
+static void world_init_quick(struct world *w)
+{
+    world_init(w);
+    disk.ops = *w->store.engine->ops;
+    disk.ops.read = read_from_disk;
+    disk.env = &w->env;
+    disk.read_us = 5;
+    disk.row_bytes = 10;
+    w->store.engine->ops = &disk.ops;
+    for (unsigned i = 0; i < 8; i++) {
+        start_fetch(w, STORE_READ_KEYS_MAX, STORE_READ_KEYS_MAX);
+        fake_env_run_all(&w->env);
+    }
+}
+
+TEST(quick_reads_of_a_turn_share_a_job)
+{
+    struct world w;
+    struct reader readers[20];
+    world_init_quick(&w);
+    for (unsigned i = 0; i < 20; i++) {
+        reader_start(&readers[i], &w, i, STORE_PRIORITY_READ);
+        CHECK_EQ(w.env.job_count, 1u);
+    }
+    store_flush(&w.store);
+    CHECK_EQ(w.env.job_count, 2u);
+    fake_env_run_all(&w.env);
+    CHECK(!store_is_busy(&w.store));
+    for (unsigned i = 0; i < 20; i++) {
+        store_fetch_deinit(&readers[i].fetch);
+    }
+    world_deinit(&w);
+}
+
+TEST(slow_or_large_reads_get_a_job_each)
+{
+    for (unsigned is_large = 0; is_large < 2; is_large++) {
+        struct world w;
+        world_init_quick(&w);
+        disk.read_us = is_large ? 5 : STORE_READ_JOB_US;
+        disk.row_bytes = is_large ? STORE_READ_JOB_BYTES : 10;
+        start_fetch(&w, 20, 20);
+        CHECK(w.env.job_count == 1 && fake_env_run(&w.env));
+        CHECK_EQ(disk.reads, is_large ? 1u : 2u);
+        fake_env_run_all(&w.env);
+        CHECK_EQ(disk.reads, 20u);
+        CHECK_TEXT(fake_env_events(&w.env), "fetched\n");
+        start_fetch(&w, 20, 20);
+        fake_env_run_all(&w.env);
+        start_fetch(&w, 20, 20);
+        CHECK_EQ(w.env.job_count, 20u);
+        fake_env_run_all(&w.env);
+        world_deinit(&w);
+    }
+}
+
+TEST(a_repeated_key_is_read_once)
+{
+    struct world w;
+    world_init_quick(&w);
+    start_fetch(&w, 300, 3);
+    fake_env_run_all(&w.env);
+    CHECK_EQ(disk.reads, 3u);
+    world_deinit(&w);
+}
+
+TEST(a_skipped_row_does_not_count_as_absent)
+{
+    struct world w;
+    struct blob *value = NULL;
+    world_init_quick(&w);
+    disk.row_bytes = w.fetch.bytes_max = STORE_READ_JOB_BYTES;
+    start_fetch(&w, 20, 20);
+    fake_env_run_all(&w.env);
+    CHECK_EQ(disk.reads, 1u);
+    CHECK_EQ(get(&w, "0", &value), STATUS_OK);
+    CHECK_EQ(get(&w, "1", &value), STATUS_NOT_CACHED);
+    world_deinit(&w);
+}
+
+/* ---- seeks ----------------------------------------------------------------------------------- */
 
 /* Rows 00000 to 19999 are in the engine; in the write buffer all but the last are deleted. */
 static void delete_many(struct world *w)

@@ -60,7 +60,7 @@ TEST(joined_rows_through_write_back_and_cache)
     }
     CHECK_EQ(w.store.cache.count, 1u);
     CHECK_EQ(memory->refs, 2);
-    w.store.cache.bytes_max = 0;
+    w.store.cache.bytes_max = w.store.options.cache_bytes = 0;
     store_flush(&w.store);
     CHECK_EQ(memory->refs, 1);
     store_fetch_add(&w.fetch, bytes_of_text("a"));
