@@ -13,7 +13,7 @@
 /* These give 0.4 % of false matches, each of which costs the read of a block. */
 #define BLOOM_BITS_PER_KEY 12.0
 /* These estimate the memory for filters and indexes, with some room for blocks of data. */
-#define FILTER_BYTES_PER_ROW 2u
+#define FILTER_BYTES_PER_ROW 3u
 #define INDEX_PART 128u
 /* Only one in so many keys of an index is written in full, which halves its size. */
 #define INDEX_RESTART_KEYS 4
@@ -21,7 +21,11 @@
 #define MEMTABLE_FILTER_RATIO 0.02
 /* These are one flush and one compaction. */
 #define BACKGROUND_JOBS 2
-/* With this many tables in level 0 of a large disk, RocksDB delays writes, and then stops them. */
+/*
+ * With this many tables in level 0 of a large disk, RocksDB compacts them, delays writes, and stops
+ * them. Each of those compactions rewrites the next level, so they are half as many as by default.
+ */
+#define LEVEL_0_TABLES 8
 #define LEVEL_0_TABLES_SLOW 64
 #define LEVEL_0_TABLES_STOP 96
 /* On blocks of BLOCK_BYTES, higher levels of Zstandard mostly cost time. */
@@ -130,6 +134,7 @@ static uint64_t set_steps(rocksdb_options_t *options, uint64_t room_bytes)
         return table;
     }
     rocksdb_options_set_max_background_jobs(options, BACKGROUND_JOBS + 1);
+    rocksdb_options_set_level0_file_num_compaction_trigger(options, LEVEL_0_TABLES);
     rocksdb_options_set_level0_slowdown_writes_trigger(options, LEVEL_0_TABLES_SLOW);
     rocksdb_options_set_level0_stop_writes_trigger(options, LEVEL_0_TABLES_STOP);
     return TABLE_BYTES_MAX;
@@ -188,7 +193,6 @@ void rocks_options_init(struct engine_rocks *e, const struct store_rocks_options
     rocksdb_options_set_keep_log_file_num(options, 1);
     rocksdb_options_set_stats_dump_period_sec(options, 0);
     rocksdb_options_set_stats_persist_period_sec(options, 0);
-    rocksdb_options_set_skip_stats_update_on_db_open(options, 1);
     rocksdb_options_set_avoid_unnecessary_blocking_io(options, 1);
     e->options = options;
     e->growth = (struct rocks_growth){

@@ -194,6 +194,10 @@ TEST(filters_and_indexes_borrow_no_more_than_is_spare)
     fill(engine, 100, 2000, 1);
     CHECK(engine->borrowed_bytes == KIB);
     CHECK_EQ(rocksdb_cache_get_capacity(e->cache), 2 * KIB);
+    CHECK_EQ(engine->ops->sync(engine), STATUS_OK);
+    engine->ops->destroy(engine);
+    engine = place_open(&place); /* The rows must be known again before any write. */
+    CHECK(rocks_property(engine, "rocksdb.estimate-num-keys") >= 2000);
     engine->ops->destroy(engine);
     place_deinit(&place);
 }
