@@ -24,6 +24,8 @@
 #define SCRIPTS_TXN_CLIENTS_MIN 4u
 /* Nor do forced plans below this seed have waiters, unless they are for them. */
 #define WAITERS_FORCED_SEED_MIN 3000u
+/* From this seed up to those for scripts, every run has rows that are not cached. */
+#define COLD_SEED_MIN 900000u
 #define WAITERS_FAULTS_US (15 * SECOND_US)
 /* Good clocks differ by at most the supported half second; bad ones differ by far more. */
 #define CLOCK_OFFSET_MS_GOOD 250u
@@ -459,6 +461,9 @@ void plan_init(struct plan *plan, uint64_t seed, struct prng *p, enum plan_kind 
     }
     pick_network(plan, p);
     pick_env(plan, p);
+    if (seed >= COLD_SEED_MIN && seed < PLAN_SCRIPTS_SEED_MIN && plan->env.miss_per_mille == 0) {
+        plan->env.miss_per_mille = (unsigned)prng_between(p, 100, 300);
+    }
     pick_cluster(plan, p);
     pick_workload(plan, p);
     pick_faults(plan, p);
