@@ -508,6 +508,22 @@ static bool is_rest_of_block_zero(const struct buf *contents, uint64_t from)
     return memcmp(contents->data + from, zeros, MIN(rest, left)) == 0;
 }
 
+/* A direct write overwrites the rest of its last block with zeros (UV-20). */
+static void write_padded(struct env_file *file, uint64_t offset, struct bytes bytes)
+{
+    uint64_t end = offset + bytes.size;
+    if (!file->is_direct || bytes.size == 0 || is_rest_of_block_zero(&file->inode->now, end)) {
+        sim_inode_write(file->inode, offset, bytes);
+        return;
+    }
+    uint64_t block_end = end - end % ENV_DIRECT_BLOCK_BYTES + ENV_DIRECT_BLOCK_BYTES;
+    size_t size = MIN(block_end, file->inode->now.size) - offset;
+    uint8_t *padded = mem_alloc_zero(size);
+    memcpy(padded, bytes.data, bytes.size);
+    sim_inode_write(file->inode, offset, bytes_of(padded, size));
+    mem_free(padded);
+}
+
 enum status sim_disk_write(struct env *env,
                            struct env_file *file,
                            uint64_t offset,
@@ -521,9 +537,6 @@ enum status sim_disk_write(struct env *env,
     if (gate == SIM_GATE_DEAD) {
         return STATUS_IO;
     }
-    if (file->is_direct && !is_rest_of_block_zero(&file->inode->now, offset + bytes.size)) {
-        sim_env_misuse(e, "a direct file_write whose padding would overwrite data");
-    }
     bool is_full = !has_room(&e->disk, file->inode, offset + bytes.size);
     size_t size = bytes.size;
     e->sight.was_refused = e->sight.was_refused || is_full;
@@ -534,7 +547,7 @@ enum status sim_disk_write(struct env *env,
     if (is_full && !has_room(&e->disk, file->inode, offset + size)) {
         size = 0;
     }
-    sim_inode_write(file->inode, offset, bytes_of(bytes.data, size));
+    write_padded(file, offset, bytes_of(bytes.data, size));
     if (e->disk_bytes_per_s > 0) {
         e->job_read_us += (uint64_t)size * SECOND_US / e->disk_bytes_per_s;
     }

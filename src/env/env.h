@@ -486,7 +486,7 @@ MUST_CHECK static inline enum status env_file_sync(struct env *env, struct env_f
 
 /*
  * Allows writes to this file to bypass the page cache, which pays if each is synced. They still
- * need env_file_sync. The rest of the block in which a write ends must hold zeros (UV-20).
+ * need env_file_sync. The rest of the block in which a write ends may become zeros (UV-20).
  */
 static inline void env_file_direct(struct env *env, struct env_file *file)
 {
