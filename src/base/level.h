@@ -107,6 +107,7 @@ enum level {
     LEVEL_LARGE_ZNODES = 23,  /* The limit of a znode can be raised. */
     LEVEL_SUBTREES = 23,      /* A subtree can be imported into a tree that is in use. */
     LEVEL_ENSEMBLE = 23,      /* Nodes tell each other what the four-letter words show. */
+    LEVEL_RECYCLING = 23,     /* A segment of the log may take the file of a released one. */
     LEVEL_NEWEST = LEVEL_LEASE_PRIORITY,
 };
 

@@ -347,7 +347,8 @@ static uint64_t pending_bytes(const struct disk *d)
 
 static bool is_log_long(const struct disk *d)
 {
-    return log_garbage_is_long(&d->garbage, log_disk_bytes(d->log), d->is_behind);
+    uint64_t bytes = log_disk_bytes(d->log) - log_spare_bytes(d->log);
+    return log_garbage_is_long(&d->garbage, bytes, d->is_behind);
 }
 
 /* Even at half the limit a write-back is already due, so a large write buffer always shrinks. */
@@ -400,11 +401,18 @@ void disk_admit_backup(struct disk *d, bool is_wanted)
                        d->backup_bytes < disk_room(d) / BACKUP_RESERVE_PART;
 }
 
+static bool has_room_for_spares(const struct disk *d)
+{
+    return d->watch.free > SPARE_RESERVES * d->watch.reserve && !disk_is_full(d) &&
+           !store_lacks_space(d->store);
+}
+
 void disk_before_flush(struct disk *d)
 {
     log_garbage_set_pending(&d->garbage, pending_bytes(d));
     check_behind(d);
     disk_watch_set_failing(&d->watch, log_is_full(d->log) || is_store_over_quota(d));
+    log_allow_spares(d->log, has_room_for_spares(d));
     limit_appends(d);
     tell_replicas(d);
     if (d->snapshots != NULL) {

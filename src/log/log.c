@@ -151,6 +151,7 @@ static void plan_rotation(struct log *log)
     log->rotated.batch_first = log->batch_next;
     log->rotated.salt = env_random(log->env);
     log->rotated.size = log->prepared_bytes;
+    log->rotated.is_recycled = log->prepared_spare != 0;
     log_segments_newest(&log->segments)->batch_last = log->rotated.batch_first - 1;
     (void)log_segments_add(&log->segments, &log->rotated, log->prepared_bytes);
     log->prepared_bytes = 0;
@@ -282,6 +283,7 @@ static void write_run(struct env_work *w)
 
 static void close_now(struct log *log)
 {
+    env_timer_stop(log->env, &log->busy_timer);
     env_timer_stop(log->env, &log->full_timer);
     env_timer_stop(log->env, &log->end_marker_timer);
     env_file_close(log->env, log->file);
@@ -320,6 +322,7 @@ static void finish_rotation(struct log *log)
     log->offset = LOG_SEGMENT_HEADER_BYTES;
     log->is_rotating = false;
     log->stats.segments++;
+    log_files_rotated(log);
 }
 
 uint64_t log_writing_us(const struct log *log)
@@ -369,7 +372,7 @@ static void write_done(struct env_work *w)
     log->offset += log->writing.size;
     log->synced = (struct log_position){.segment = log->segment.id, .offset = log->offset};
     count_batch(log);
-    bool is_needed_soon = log->offset > log->segment.size / 2 ||
+    bool is_needed_soon = log->offset > log->segment.size / 2 || log->is_busy ||
                           log->expected_bytes > log->segment.size - log->offset;
     if (is_needed_soon && log->closed == NULL) {
         log_files_prepare(log);
@@ -395,6 +398,7 @@ void log_close(struct log *log, void (*closed)(void *owner))
 {
     ensure(log->closed == NULL && closed != NULL);
     log->closed = closed;
+    log_allow_spares(log, false);
     env_timer_stop(log->env, &log->full_timer);
     log->is_full = false; /* Closing makes one more attempt to prepare a segment. */
     (void)log_go_on_closing(log);

@@ -14,6 +14,9 @@
 
 #define LOG_SEGMENT_BYTES_DEFAULT (32u * 1024u * 1024u)
 #define LOG_SEGMENT_BYTES_MIN 8192u
+#define LOG_SPARES_MAX 16u
+/* Spare files are kept only while segments fill up within this time. */
+#define LOG_SPARE_MS 30000u
 
 struct log_options {
     const char *dir; /* an existing directory; borrowed for the log's lifetime */
@@ -45,6 +48,12 @@ struct log_job {
     enum status status;
 };
 
+/* A spare is the file of a released segment of the usual size, under that id and LOG_NEW_SUFFIX. */
+struct log_spares {
+    uint64_t ids[LOG_SPARES_MAX];
+    uint32_t count;
+};
+
 struct log_stats {
     uint64_t batches;
     uint64_t records;
@@ -69,6 +78,13 @@ struct log {
     uint64_t release_to;    /* highest segment id that may be removed */
     uint64_t release_from;  /* The running job removes release_from … release_last. */
     uint64_t release_last;
+    struct log_spares sparing;  /* It keeps the files of these, in ascending order. */
+    struct log_spares dropping; /* It also removes these former spares. */
+
+    struct log_spares spares; /* Their new names are durable (LOG-19). */
+    bool allows_spares;
+    bool is_busy; /* A segment has filled up within LOG_SPARE_MS, which busy_timer counts. */
+    struct env_timer busy_timer;
 
     struct log_segment_header segment; /* the segment being written */
     struct env_file *file;
@@ -95,10 +111,12 @@ struct log {
     uint64_t write_started_us;
     uint64_t last_write_us; /* how long the last write and sync took */
 
-    struct log_job prepare; /* makes the file of the next segment, full of zeros */
+    struct log_job prepare; /* makes the file of the next segment, from zeros or a spare */
     struct env_file *prepared;
-    uint64_t prepared_bytes; /* target size of the prepared file, or 0 if there is none */
-    uint64_t prepare_from;   /* offset from which the running job writes zeros */
+    uint64_t prepared_bytes;      /* target size of the prepared file, or 0 if there is none */
+    uint64_t prepare_from;        /* offset from which the running job writes zeros */
+    uint64_t prepared_spare;      /* the spare that the prepared file was, or 0 */
+    uint64_t prepare_batch_bytes; /* size of the latest batch when that job started */
     uint64_t prepare_started_us;
     bool is_full; /* The disk had no room for that file; full_timer retries. */
     struct env_timer full_timer;
@@ -225,6 +243,10 @@ uint64_t log_segment_batch_last(const struct log *log, uint64_t segment);
 void log_release(struct log *log, uint64_t segment);
 /* Returns the size of all log files, including the next segment once its preparation has begun. */
 uint64_t log_disk_bytes(const struct log *log);
+/* Returns the part of that which lies in spare files. */
+uint64_t log_spare_bytes(const struct log *log);
+/* Says whether the disk has room for spare files. If not, those that exist are removed. */
+void log_allow_spares(struct log *log, bool is_allowed);
 /* Returns true if the disk has no room for the next segment, so that batches may have to wait. */
 bool log_is_full(const struct log *log);
 

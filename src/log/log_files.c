@@ -4,10 +4,14 @@
  * depends on the new file yet, so on a full disk it can simply be retried until there is room.
  */
 #include "base/assert.h"
+#include "base/level.h"
 #include "base/mem.h"
 #include "log/log_internal.h"
 
-#define ZERO_CHUNK_BYTES (256u * 1024u)
+/* Zeros are written in chunks as large as this many batches, or the batches would outrun them. */
+#define ZERO_CHUNK_BATCHES 2u
+#define ZERO_CHUNK_BYTES_MIN ((uint64_t)256 * 1024)
+#define ZERO_CHUNK_BYTES_MAX ((uint64_t)1024 * 1024)
 #define FULL_RETRY_MS 250u
 /* The last quarter of a segment is reserved for small records until the next one is ready. */
 #define SMALL_RECORDS_PART 4u
@@ -22,9 +26,13 @@
 static enum status fill(struct log *log, struct env_file *file, uint64_t from, uint64_t to)
 {
     enum status s = STATUS_OK;
-    uint8_t *zeros = mem_alloc_zero(ZERO_CHUNK_BYTES);
+    uint64_t chunk_max = ZERO_CHUNK_BYTES_MIN;
+    while (chunk_max < MIN(ZERO_CHUNK_BATCHES * log->prepare_batch_bytes, ZERO_CHUNK_BYTES_MAX)) {
+        chunk_max *= 2;
+    }
+    uint8_t *zeros = mem_alloc_zero(MIN(to - from, chunk_max));
     for (uint64_t at = from; at < to && s == STATUS_OK;) {
-        size_t chunk = MIN(to - at, ZERO_CHUNK_BYTES);
+        size_t chunk = MIN(to - at, chunk_max);
         s = env_file_write(log->env, file, at, bytes_of(zeros, chunk));
         if (s == STATUS_OK) {
             s = env_file_sync(log->env, file);
@@ -60,6 +68,28 @@ static enum status make(struct log *log, uint64_t id, uint64_t from, uint64_t to
         s = removed == STATUS_OK ? s : removed;
     }
     return s;
+}
+
+/* Makes a spare the ".new" file of segment `id`. Its blocks exist, so it needs no filling. */
+static enum status recycle(struct log *log, uint64_t spare, uint64_t id)
+{
+    char from[LOG_PATH_BYTES];
+    char to[LOG_PATH_BYTES];
+    log_segment_path(from, log->options.dir, spare, LOG_NEW_SUFFIX);
+    log_segment_path(to, log->options.dir, id, LOG_NEW_SUFFIX);
+    enum status s = env_file_rename(log->env, from, to);
+    if (s == STATUS_NOT_FOUND) {
+        return make(log, id, 0, log->options.segment_bytes); /* Somebody has tidied up. */
+    }
+    if (s == STATUS_NO_SPACE) {
+        enum status removed = env_file_remove(log->env, from);
+        return removed == STATUS_OK ? s : removed;
+    }
+    if (s == STATUS_OK) {
+        s = env_file_open(log->env, to, ENV_OPEN_WRITE, &log->prepared);
+    }
+    uint64_t first = LOG_SEGMENT_HEADER_BYTES;
+    return s == STATUS_OK ? make(log, id, first, first + LOG_BATCH_HEADER_BYTES) : s;
 }
 
 enum status log_files_publish(struct log *log, const struct log_segment_header *header)
@@ -122,6 +152,15 @@ bool log_files_is_prepared(const struct log *log)
            log->prepared_bytes >= bytes_needed(log);
 }
 
+/* The oldest goes first, or it could keep deleted values for as long as the log is busy. */
+static uint64_t take_spare(struct log_spares *spares)
+{
+    uint64_t id = spares->ids[0];
+    spares->count--;
+    memmove(spares->ids, spares->ids + 1, spares->count * sizeof spares->ids[0]);
+    return id;
+}
+
 void log_files_prepare(struct log *log)
 {
     if (log->prepare.is_running || log->is_full || log_files_is_prepared(log)) {
@@ -134,7 +173,15 @@ void log_files_prepare(struct log *log)
         bytes += usual / 4; /* The batch may grow meanwhile. */
     }
     log->prepare_from = log->prepared != NULL ? log->prepared_bytes : 0;
+    if (log->prepared == NULL && log->spares.count > 0) {
+        reached("log: segment recycled");
+        log->prepared_spare = take_spare(&log->spares);
+        log->prepare_from = usual;
+    } else if (log->prepared == NULL) {
+        log->prepared_spare = 0;
+    }
     log->prepared_bytes = MAX(bytes, usual);
+    log->prepare_batch_bytes = log_writing_bytes(log);
     log->prepare.is_running = true;
     log->prepare_started_us = env_now_us(log->env);
     env_work_submit(log->env, &log->prepare.work);
@@ -157,7 +204,15 @@ bool log_is_short(struct log *log)
 static void prepare_run(struct env_work *w)
 {
     struct log *log = container_of(w, struct log, prepare.work);
-    log->prepare.status = make(log, log->segment.id + 1, log->prepare_from, log->prepared_bytes);
+    uint64_t id = log->segment.id + 1;
+    enum status s = STATUS_OK;
+    if (log->prepared == NULL && log->prepared_spare != 0) {
+        s = recycle(log, log->prepared_spare, id);
+    }
+    if (s == STATUS_OK && log->prepare_from < log->prepared_bytes) {
+        s = make(log, id, log->prepare_from, log->prepared_bytes);
+    }
+    log->prepare.status = s;
 }
 
 static void prepare_done(struct env_work *w)
@@ -225,7 +280,12 @@ uint64_t log_segment_batch_last(const struct log *log, uint64_t segment)
 
 uint64_t log_disk_bytes(const struct log *log)
 {
-    return log_segments_bytes(&log->segments) + log->prepared_bytes;
+    return log_segments_bytes(&log->segments) + log->prepared_bytes + log_spare_bytes(log);
+}
+
+uint64_t log_spare_bytes(const struct log *log)
+{
+    return (log->spares.count + log->dropping.count) * log->options.segment_bytes;
 }
 
 bool log_is_full(const struct log *log)
@@ -233,14 +293,40 @@ bool log_is_full(const struct log *log)
     return log->is_full;
 }
 
+static bool wants_spares(const struct log *log)
+{
+    return log->allows_spares && log->is_busy && log->closed == NULL &&
+           log_level(log) >= LEVEL_RECYCLING;
+}
+
+/* The remaining segments and the prepared one count too, so that a rare peak does not last. */
+static void choose_spares(struct log *log)
+{
+    uint64_t others = log_segments_newest(&log->segments)->id - log->release_last + 1;
+    for (uint64_t id = log->release_from; id <= log->release_last; id++) {
+        if (others + log->spares.count + log->sparing.count < LOG_SPARES_MAX &&
+            log_segments_find(&log->segments, id)->bytes == log->options.segment_bytes) {
+            log->sparing.ids[log->sparing.count++] = id;
+        }
+    }
+}
+
 static void start_release(struct log *log)
 {
     uint64_t oldest = log_segment_oldest(log);
-    if (log->release.is_running || log->closed != NULL || log->release_to < oldest) {
+    bool has_segments = log->closed == NULL && log->release_to >= oldest;
+    bool has_needless_spares = log->spares.count > 0 && !wants_spares(log);
+    if (log->release.is_running || (!has_segments && !has_needless_spares)) {
         return;
     }
     log->release_from = oldest;
-    log->release_last = log->release_to;
+    log->release_last = has_segments ? log->release_to : oldest - 1;
+    if (wants_spares(log)) {
+        choose_spares(log);
+    } else {
+        log->dropping = log->spares;
+        log->spares.count = 0;
+    }
     log->release.is_running = true;
     env_work_submit(log->env, &log->release.work);
 }
@@ -252,15 +338,68 @@ void log_release(struct log *log, uint64_t segment)
     start_release(log);
 }
 
+void log_allow_spares(struct log *log, bool is_allowed)
+{
+    if (log->allows_spares != is_allowed) {
+        log->allows_spares = is_allowed;
+        start_release(log);
+    }
+}
+
+void log_files_rotated(struct log *log)
+{
+    if (log->allows_spares) {
+        log->is_busy = true;
+        env_timer_start(log->env, &log->busy_timer, LOG_SPARE_MS);
+    }
+}
+
+static void busy_due(struct env_timer *t)
+{
+    struct log *log = container_of(t, struct log, busy_timer);
+    log->is_busy = false;
+    start_release(log);
+}
+
+/* Makes a segment's file the next spare, or else removes it. Even a new name may need space. */
+static enum status retire(struct log *log, uint64_t id, uint32_t *spared)
+{
+    char path[LOG_PATH_BYTES];
+    log_segment_path(path, log->options.dir, id, "");
+    if (*spared < log->sparing.count && log->sparing.ids[*spared] == id) {
+        char spare[LOG_PATH_BYTES];
+        log_segment_path(spare, log->options.dir, id, LOG_NEW_SUFFIX);
+        enum status s = env_file_rename(log->env, path, spare);
+        if (s != STATUS_NO_SPACE && s != STATUS_NOT_FOUND) {
+            ++*spared;
+            return s;
+        }
+        log->sparing.count = *spared;
+    }
+    return env_file_remove(log->env, path);
+}
+
+static enum status drop_spares(struct log *log)
+{
+    for (uint32_t i = 0; i < log->dropping.count; i++) {
+        char path[LOG_PATH_BYTES];
+        log_segment_path(path, log->options.dir, log->dropping.ids[i], LOG_NEW_SUFFIX);
+        enum status s = env_file_remove(log->env, path);
+        if (s != STATUS_OK && s != STATUS_NOT_FOUND) {
+            return s;
+        }
+    }
+    return log->dropping.count > 0 ? env_dir_sync(log->env, log->options.dir) : STATUS_OK;
+}
+
 /* Each removal is synced before the next, so that a crash never leaves a gap. */
 static void release_run(struct env_work *w)
 {
     struct log *log = container_of(w, struct log, release.work);
-    enum status s = STATUS_OK;
+    enum status s = drop_spares(log);
+    uint32_t spared = 0;
     for (uint64_t id = log->release_from; id <= log->release_last && s == STATUS_OK; id++) {
-        char path[LOG_PATH_BYTES];
-        log_segment_path(path, log->options.dir, id, "");
-        s = env_file_remove(log->env, path);
+        s = retire(log, id, &spared);
         if (s == STATUS_OK || s == STATUS_NOT_FOUND) {
             s = env_dir_sync(log->env, log->options.dir);
         }
@@ -280,9 +419,13 @@ static void release_done(struct env_work *w)
     uint64_t dropped = log_segments_drop(&log->segments, log->release_last);
     log->stats.released += dropped;
     log->stats.segments -= dropped;
-    if (!log_go_on_closing(log)) {
-        start_release(log);
+    for (uint32_t i = 0; i < log->sparing.count; i++) {
+        log->spares.ids[log->spares.count++] = log->sparing.ids[i];
     }
+    log->sparing.count = 0;
+    log->dropping.count = 0;
+    start_release(log);
+    (void)log_go_on_closing(log);
 }
 
 void log_files_init(struct log *log)
@@ -292,4 +435,5 @@ void log_files_init(struct log *log)
     log->release.work =
         (struct env_work){.run = release_run, .done = release_done, .crew = ENV_CREW_LOG};
     log->full_timer.cb = full_due;
+    log->busy_timer.cb = busy_due;
 }

@@ -81,7 +81,7 @@ void log_segment_header_encode(const struct log_segment_header *h, uint8_t *out_
     ensure(h->id > 0);
     struct encoder e = encoder_of(out_bytes, LOG_SEGMENT_HEADER_BYTES);
     encode_bytes(&e, bytes_of(segment_magic, sizeof segment_magic));
-    encode_u32(&e, LOG_FORMAT_VERSION);
+    encode_u32(&e, h->is_recycled ? LOG_FORMAT_VERSION_RECYCLED : LOG_FORMAT_VERSION);
     encode_u32(&e, LOG_SEGMENT_HEADER_BYTES);
     encode_u64(&e, h->id);
     encode_u64(&e, h->batch_first);
@@ -100,7 +100,8 @@ enum status log_segment_header_decode(const uint8_t *bytes, struct log_segment_h
     }
     struct decoder d = decoder_of(bytes_of(bytes, SEGMENT_CRC_AT));
     decode_bytes(&d, sizeof segment_magic);
-    if (decode_u32(&d) != LOG_FORMAT_VERSION) {
+    uint32_t version = decode_u32(&d);
+    if (version != LOG_FORMAT_VERSION && version != LOG_FORMAT_VERSION_RECYCLED) {
         return STATUS_UNSUPPORTED;
     }
     decode_u32(&d); /* The size of the header follows from the version. */
@@ -109,6 +110,7 @@ enum status log_segment_header_decode(const uint8_t *bytes, struct log_segment_h
     out_header->salt = decode_u64(&d);
     decode_into(&d, out_header->node_id, LOG_NODE_ID_BYTES);
     out_header->size = decode_u64(&d);
+    out_header->is_recycled = version == LOG_FORMAT_VERSION_RECYCLED;
     return STATUS_OK;
 }
 

@@ -15,6 +15,7 @@
 #include "base/status.h"
 
 #define LOG_FORMAT_VERSION 1u
+#define LOG_FORMAT_VERSION_RECYCLED 2u
 #define LOG_SEGMENT_HEADER_BYTES 4096u /* also the offset of the first batch */
 #define LOG_BATCH_HEADER_BYTES 48u
 #define LOG_RECORD_HEADER_BYTES 40u
@@ -54,7 +55,8 @@ struct log_segment_header {
     uint64_t batch_first;
     uint64_t salt;
     uint8_t node_id[LOG_NODE_ID_BYTES];
-    uint64_t size; /* file size at creation; a shorter file was truncated */
+    uint64_t size;    /* file size at creation; a shorter file was truncated */
+    bool is_recycled; /* Behind its batches lie the bytes of earlier segments, not zeros. */
 };
 
 /* This is a position in the log. In a batch header it is the end of the last synced batch. */

@@ -21,6 +21,8 @@ MUST_CHECK enum status log_files_publish(struct log *log, const struct log_segme
 void log_files_prepare(struct log *log);
 /* Returns true if the next segment is ready and large enough for the gathering batch. */
 bool log_files_is_prepared(const struct log *log);
+/* Notes that a segment has filled up, so that spare files are worth keeping for a while. */
+void log_files_rotated(struct log *log);
 
 /* ---- log.c ----------------------------------------------------------------------------------- */
 

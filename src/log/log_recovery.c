@@ -307,6 +307,13 @@ static bool rest_is_zero(const struct segment *seg)
     return rest[0] == 0 && memcmp(rest, rest + 1, (size_t)(seg->size - seg->end - 1)) == 0;
 }
 
+/* Old values fill a recycled segment. Among so many bytes, a CRC alone could match by chance. */
+static bool is_in_place(const struct segment *seg, const struct log_batch_header *h, uint64_t at)
+{
+    return !seg->header.is_recycled ||
+           (h->synced.segment == seg->header.id && h->synced.offset == at);
+}
+
 /*
  * Searches the rest of the segment for a valid header or record of a batch after `number` (LOG-4).
  */
@@ -314,7 +321,8 @@ static bool has_later_fragment(const struct segment *seg, uint64_t number)
 {
     for (uint64_t at = seg->end; at < seg->size; at += 8) {
         struct log_batch_header h;
-        if (log_batch_decode(seg->bytes, seg->size, at, &seg->place, &h) && h.number > number) {
+        if (log_batch_decode(seg->bytes, seg->size, at, &seg->place, &h) && h.number > number &&
+            is_in_place(seg, &h, at)) {
             return true;
         }
         uint64_t batch = 0;
@@ -326,6 +334,20 @@ static bool has_later_fragment(const struct segment *seg, uint64_t number)
         }
     }
     return false;
+}
+
+/* Returns true if the rest of the segment has nothing of batch `number` or of a later one. */
+static bool rest_is_unused(const struct segment *seg, uint64_t number)
+{
+    return seg->header.is_recycled ? !has_later_fragment(seg, number - 1) : rest_is_zero(seg);
+}
+
+/* Even a recycled segment has zeros in the place of its first batch's header (LOG-19). */
+static bool is_empty(const struct segment *seg)
+{
+    struct segment front = *seg;
+    front.size = MIN(seg->size, LOG_SEGMENT_HEADER_BYTES + LOG_BATCH_HEADER_BYTES);
+    return rest_is_zero(&front) && rest_is_unused(seg, seg->header.batch_first);
 }
 
 /*
@@ -385,7 +407,7 @@ static enum status clean_tail(struct recovery *r, const struct segment *seg, boo
     return s == STATUS_OK ? STATUS_OK : io_failed(r, seg->header.id, "write");
 }
 
-/* Checks the rest of the last segment, which is zeros, a torn tail to cut off, or damage. */
+/* Checks the rest of the last segment, which is unused, a torn tail to cut off, or damage. */
 static enum status settle_last(struct recovery *r,
                                const struct segment *seg,
                                struct log_tail *out_tail)
@@ -394,12 +416,15 @@ static enum status settle_last(struct recovery *r,
         return damaged(r, seg->header.id + 1, 0, "the segment is missing");
     }
     uint64_t cut = 0;
-    if (!rest_is_zero(seg)) {
+    if (!rest_is_unused(seg, r->batch_expected)) {
         if (has_later_fragment(seg, r->batch_expected)) {
             return damaged(r, seg->header.id, seg->end, "a batch that had been synced is bad");
         }
         reached("log: torn tail cut");
         cut = seg->size - seg->end;
+    }
+    /* Old bytes may hide parts of torn records, which another torn batch could complete. */
+    if (!rest_is_zero(seg)) {
         enum status s = clean_tail(r, seg, false);
         if (s != STATUS_OK) {
             return s;
@@ -433,9 +458,9 @@ static enum status settle_inner(struct recovery *r,
     bool next_is_last = next->header.id == r->ids[r->id_count - 1];
     if (seg->is_sealed) {
         /* If the last segment is empty, the seal is the newest batch. */
-        return next_is_last && rest_is_zero(next) ? rewrite_last_batch(r, seg) : STATUS_OK;
+        return next_is_last && is_empty(next) ? rewrite_last_batch(r, seg) : STATUS_OK;
     }
-    if (!next_is_last || !rest_is_zero(next) || next->header.batch_first != r->batch_expected + 1 ||
+    if (!next_is_last || !is_empty(next) || next->header.batch_first != r->batch_expected + 1 ||
         has_later_fragment(seg, r->batch_expected)) {
         return damaged(r, seg->header.id, seg->end, "a batch that had been synced is bad");
     }

@@ -126,14 +126,22 @@ def open_cluster(folder: Path) -> Cluster:
     return cluster
 
 
+def batch_ends(segment: bytes) -> Iterator[int]:
+    """Each batch names its segment, unlike the old ones that follow in a recycled file."""
+    at = SEGMENT_HEADER_BYTES
+    yield at
+    while segment[at : at + 4] == b"DBat" and segment[at + 32 : at + 40] == segment[16:24]:
+        at += BATCH_HEADER_BYTES + struct.unpack_from("<I", segment, at + 16)[0]
+        yield at
+
+
 def kinds_in_log(data: str) -> collections.Counter[int]:
     """How many records of which kind the log holds."""
     found: collections.Counter[int] = collections.Counter()
     for path in Path(data, "log").glob("*.log"):
         segment = path.read_bytes()
-        at = SEGMENT_HEADER_BYTES
-        while segment[at : at + 4] == b"DBat":
-            end = at + BATCH_HEADER_BYTES + struct.unpack_from("<I", segment, at + 16)[0]
+        ends = list(batch_ends(segment))
+        for at, end in zip(ends, ends[1:]):
             at += BATCH_HEADER_BYTES
             while at < end:
                 payload, _, kind = struct.unpack_from("<IHB", segment, at + 8)

@@ -67,6 +67,7 @@ unit_tests = {
         'log_format',
         'log_recovery',
         'log_recovery_segments',
+        'log_recycling',
         'log_segments',
     ],
     'peer': [

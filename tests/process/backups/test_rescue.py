@@ -6,7 +6,6 @@ import os
 import re
 import shutil
 import signal
-import struct
 import subprocess
 import threading
 import time
@@ -20,8 +19,7 @@ from lib import BINARY, Server, check, check_eq, long, run, temp_dir, wait_until
 from load import info
 from members import VERB_SECONDS, Member, Members, Dataset, check_says
 from released import (
-    BATCH_HEADER_BYTES,
-    SEGMENT_HEADER_BYTES,
+    batch_ends,
     check_rows,
     damage_log,
     damage_tables,
@@ -84,14 +82,6 @@ def output_of(words: list[str], status: int) -> str:
     ended = subprocess.run(words, capture_output=True, text=True, timeout=VERB_SECONDS)
     check_eq(ended.returncode, status, f"exit status of {words} ({ended.stderr})")
     return ended.stdout + ended.stderr
-
-
-def batch_ends(segment: bytes) -> Iterator[int]:
-    at = SEGMENT_HEADER_BYTES
-    yield at
-    while segment[at : at + 4] == b"DBat":
-        at += BATCH_HEADER_BYTES + struct.unpack_from("<I", segment, at + 16)[0]
-        yield at
 
 
 def last_segment(data: Any) -> Path:

@@ -17,6 +17,7 @@ import helpers  # noqa: F401
 from cluster import Cluster, group_of
 from lib import BINARY, Server, Skipped, check, check_eq, long, run, seed, temp_dir, wait_until
 from load import Load, info, is_whole
+from released import batch_ends
 
 MIB = 1 << 20
 VALUE_BYTES = 4000
@@ -69,7 +70,7 @@ def damage_log(node, rng):
     segments = sorted(Path(node.data, "log").glob("*.log"))
     check(segments, "no log")
     chosen = segments[len(segments) // 2 - 1] if len(segments) > 1 else segments[0]
-    used = len(chosen.read_bytes().rstrip(b"\0"))
+    used = max(batch_ends(chosen.read_bytes()))
     check(used > SEGMENT_HEADER + 2000, f"only {used} bytes in {chosen}")
     flip(chosen, [rng.randrange(used // 3, used * 2 // 3)])
 

@@ -466,6 +466,29 @@ def test_many_segments_replay():
     check_refuses(server.data, "a segment in the middle removed")
 
 
+def test_a_recycled_segment_outlasts_kills() -> None:
+    if is_redis(BINARY):
+        return
+    server = Server(node_options=["--log-size", "32mb"]).start()
+    value, count = "v" * 300000, 0
+
+    def is_recycled() -> bool:
+        with max(Path(server.data, "log").glob("*.log")).open("rb") as newest:
+            return newest.read(9)[8] == 2
+
+    for _ in range(2):
+        with server.client() as client:
+            least = count + 2
+            while count < least or not is_recycled():
+                check(count < 2000, "no segment is recycled")
+                check_eq(client.call("MSET", "big", value, f"k{count}", "1"), "OK", "MSET")
+                count += 1
+        server.kill()
+        server.start()
+        with server.client() as client:
+            check_eq(client.call("DBSIZE"), count + 1, "keys")
+
+
 def test_broken_start_conditions_are_told_in_one_line():
     if is_redis(BINARY):
         return
@@ -497,6 +520,7 @@ if __name__ == "__main__":
             test_garbage_behind_the_end_is_cut,
             test_a_torn_last_batch_is_cut,
             test_many_segments_replay,
+            test_a_recycled_segment_outlasts_kills,
             test_broken_start_conditions_are_told_in_one_line,
         ],
         WATCHDOG_SECONDS,

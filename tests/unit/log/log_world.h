@@ -131,6 +131,7 @@ static inline void world_die(struct log_world *w)
 {
     env_timer_stop(&w->env.base, &w->log.end_marker_timer);
     env_timer_stop(&w->env.base, &w->log.full_timer);
+    env_timer_stop(&w->env.base, &w->log.busy_timer);
     w->env.job_count = 0;
     env_file_close(&w->env.base, w->log.file);
     env_file_close(&w->env.base, w->log.prepared);

@@ -98,7 +98,7 @@ TEST(valid_header_of_something_else)
     struct pair p;
     pair_init(&p);
     three_segments(&p);
-    forge_header(&p, 8, 3, STATUS_UNSUPPORTED); /* version 2 */
+    forge_header(&p, 8, 2, STATUS_UNSUPPORTED); /* version 3 */
     forge_header(&p, 16, 1, STATUS_CORRUPT);    /* segment 3 */
     forge_header(&p, 24, 1, STATUS_CORRUPT);    /* another first batch */
     forge_header(&p, 32, 1, STATUS_CORRUPT);    /* another salt: its batches are not valid */
