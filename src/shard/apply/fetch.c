@@ -12,7 +12,7 @@
 #include "shard/txn/internal.h"
 
 #define ROW_KEYS_BYTES_KEPT (64u * KIB)
-/* A read waits for about this many rows of its riders at most, and for this many bytes. */
+/* Riders add rows to a fetch while it stays a short one (STORE-9), and up to this many bytes. */
 #define RIDER_ROWS_MAX 256u
 #define RIDER_BYTES_MAX (1u * MIB)
 
@@ -283,12 +283,17 @@ static struct read_fetch *fetch_create(struct shard *s, struct shard_request *r)
     return f;
 }
 
-static bool add_riders(void *ctx, const struct shard_rider *riders, uint32_t count)
+static bool add_rider_key(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
     struct prefetch *p = ctx;
+    return store_fetch_count(p->fetch) + p->count < RIDER_ROWS_MAX &&
+           prefetch_one(p, database, key, is_written);
+}
+
+static bool add_riders(void *ctx, const struct shard_rider *riders, uint32_t count)
+{
     for (const struct shard_rider *r = riders; r < riders + count; r++) {
-        if (store_fetch_count(p->fetch) >= RIDER_ROWS_MAX ||
-            !command_each_key(r->command, r->args, r->arg_count, r->database, prefetch_one, p)) {
+        if (!command_each_key(r->command, r->args, r->arg_count, r->database, add_rider_key, ctx)) {
             return false;
         }
     }

@@ -249,6 +249,37 @@ TEST(a_fetch_brings_the_rows_of_riders)
     world_stop(&w);
 }
 
+static void show_long_rider(const struct shard_request *r, shard_riders_fn *fn, void *ctx)
+{
+    enum {
+        COUNT = 1000
+    };
+    unsigned keys[COUNT];
+    struct bytes args[COUNT] = {bytes_of_text("MGET")};
+    (void)r;
+    for (unsigned i = 1; i < COUNT; i++) {
+        keys[i] = i;
+        args[i] = bytes_of(&keys[i], sizeof keys[i]);
+    }
+    struct shard_rider rider = {command_find(args, COUNT), args, COUNT, .resp = 2};
+    CHECK(!fn(ctx, &rider, 1));
+}
+
+TEST(a_read_does_not_wait_for_all_rows_of_a_long_rider)
+{
+    struct shard_world w;
+    struct ask a;
+    follow_cold(&w);
+    uint64_t before = w.store.stats.fetches;
+    ask(&w, &a, "GET k");
+    a.request.show_riders = show_long_rider;
+    told(&w, w.replica.index_applied);
+    fake_env_run_all(&w.env);
+    check_reply(&a, VALUE("w"));
+    CHECK_EQ(w.store.stats.fetches - before, 256u);
+    world_stop(&w);
+}
+
 TEST(rows_of_a_pipeline_are_fetched_together)
 {
     struct shard_world w;

@@ -241,6 +241,24 @@ TEST(slow_or_large_reads_get_a_job_each)
     }
 }
 
+/* STORE-9 */
+TEST(only_a_long_fetch_lets_others_pass)
+{
+    for (unsigned keys = 256; keys <= 257; keys++) {
+        struct world w;
+        struct reader other;
+        world_init_quick(&w);
+        disk.read_us = STORE_READ_JOB_US;
+        w.store.queues[STORE_PRIORITY_READ].job_keys = 1;
+        start_fetch(&w, keys, keys);
+        reader_start(&other, &w, 1, STORE_PRIORITY_READ);
+        fake_env_run_all(&w.env);
+        CHECK_TEXT(fake_env_events(&w.env), keys == 256 ? "fetched\n1\n" : "1\nfetched\n");
+        store_fetch_deinit(&other.fetch);
+        world_deinit(&w);
+    }
+}
+
 TEST(a_repeated_key_is_read_once)
 {
     struct world w;
