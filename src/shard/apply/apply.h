@@ -127,7 +127,7 @@ void shard_resume_apply(struct shard *s);
 /* Seeks from each listed key (store_keys_append) of the index, then calls shard_expiry_fetched. */
 void shard_fetch_expiry(struct shard *s, struct bytes keys);
 /*
- * Fetches a row in the background so that it is cached next time, unless a read fetch is running.
+ * Fetches a row in the background so that it is cached next time, unless such a fetch is running.
  */
 void shard_fetch_row(struct shard *s, struct bytes row_key);
 

@@ -249,6 +249,9 @@ enum status shard_prefetch_entry(struct shard *s,
 
 static void fetch_destroy(struct read_fetch *f)
 {
+    if (f->shard->fetches->row == f) {
+        f->shard->fetches->row = NULL;
+    }
     list_remove(&f->link);
     store_fetch_deinit(&f->fetch);
     mem_free(f);
@@ -442,10 +445,11 @@ void shard_forget_fetch(struct shard_request *r)
 
 void shard_fetch_row(struct shard *s, struct bytes row_key)
 {
-    if (!list_is_empty(&s->fetches->running)) {
+    if (s->fetches->row != NULL) {
         return; /* At most one background fetch runs at a time. */
     }
-    struct read_fetch *f = fetch_create(s, NULL);
+    struct read_fetch *f = s->fetches->row = fetch_create(s, NULL);
+    f->fetch.priority = STORE_PRIORITY_URGENT; /* Reports matter most when reads pile up. */
     store_fetch_add(&f->fetch, row_key);
     store_fetch_start(s->store, &f->fetch);
 }

@@ -31,6 +31,7 @@ struct walk {
 struct fetches {
     struct shard *shard;
     struct list running;      /* struct read_fetch */
+    struct read_fetch *row;   /* the one of shard_fetch_row, or NULL */
     struct store_fetch entry; /* for the next entry. Invariant: empty unless is_entry_running. */
     uint64_t missed_index;    /* index of the last entry that had a cache miss */
     struct buf row_keys;      /* scratch for keys that are prefetched together */

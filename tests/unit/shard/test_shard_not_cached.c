@@ -431,6 +431,26 @@ TEST(peek_reads_ahead_for_the_next_one)
     world_stop(&w);
 }
 
+TEST(readers_do_not_starve_a_peek)
+{
+    struct shard_world w;
+    struct ask a;
+    struct buf value = buf_empty(64);
+    world_start_missing(&w, NULL, ALL);
+    check_command(&w, "MSET k v l v", OK);
+    for (unsigned i = 0; i < 2; i++) {
+        world_push_out(&w);
+        ask(&w, &a, "GET l");
+        world_confirm(&w);
+        CHECK_EQ(shard_peek(w.shard, 0, bytes_of_text("k"), &value), STATUS_NOT_CACHED);
+        fake_env_run_all(&w.env);
+        CHECK_EQ(shard_peek(w.shard, 0, bytes_of_text("k"), &value), STATUS_OK);
+        check_reply(&a, "$1\r\nv\r\n");
+    }
+    buf_deinit(&value);
+    world_stop(&w);
+}
+
 /* ---- entries --------------------------------------------------------------------------------- */
 
 /* An entry is applied as a whole once all its rows are cached, and has no effect before. */
