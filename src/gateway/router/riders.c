@@ -7,11 +7,15 @@
  * subrequests after all.
  */
 #include "base/assert.h"
+#include "base/prefetch.h"
 #include "gateway/router/internal.h"
 
 /* A read is charged for its subrequest beforehand, because no budget is checked when it gets that.
  */
 #define RIDER_BYTES sizeof(struct router_subrequest)
+/* So much of a rider's arguments, and of the room for its reply, is loaded ahead of its use. */
+#define RIDER_ARGS_BYTES 64u
+#define RIDER_REPLY_BYTES 160u
 
 void router_defer_subrequest(struct router *r, uint32_t group, struct router_request *request)
 {
@@ -72,6 +76,8 @@ static uint32_t next_portion(const struct router_subrequest *t,
         const struct router_request *request = router_next_queued(pipeline, walk->last);
         ensure(request != NULL && request->deferred_group == t->route->group);
         walk->last = request;
+        prefetch_bytes(request->args, RIDER_ARGS_BYTES);
+        prefetch_bytes(request->reply, sizeof *request->reply);
         out_riders[count++] = (struct shard_rider){
             .command = request->command,
             .args = request->args,
@@ -123,6 +129,9 @@ uint32_t router_run_riders(const struct router_subrequest *t)
     while (answered == walk.visited && walk.visited < t->request->pipeline->riders) {
         struct shard_rider riders[SHARD_RIDERS_MAX];
         uint32_t count = next_portion(t, &walk, riders);
+        for (uint32_t i = 0; i < count; i++) {
+            prefetch_bytes(riders[i].reply->data, RIDER_REPLY_BYTES);
+        }
         if (walk.visited > t->warm_riders) {
             shard_prefetch_riders(shard, riders, count);
         }

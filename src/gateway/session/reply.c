@@ -1,6 +1,7 @@
 /* This file keeps each reply until all earlier commands of the session are answered. */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/prefetch.h"
 #include "base/units.h"
 #include "command/admin/admin.h"
 #include "evict/recency.h"
@@ -18,6 +19,11 @@ struct session_request *session_request_create(struct session *session)
     if (link != NULL) {
         s->free_request_count--;
         r = session_request_of(link);
+        /* The requests of many pipelines do not fit into the cache of one core. */
+        prefetch_bytes(r->note.data, CPU_LINE_BYTES);
+        if (s->free_request_count > 0) {
+            prefetch_bytes(session_request_of(s->free_requests.next), sizeof *r);
+        }
     } else {
         r = mem_alloc_zero(sizeof *r);
         buf_init(&r->reply, BUF_UNBOUNDED);
@@ -88,6 +94,9 @@ static void move_replies(struct session *session)
         if (!r->is_done) {
             session_block_end_read(session);
             break;
+        }
+        if (r->link.next != &session->requests) {
+            prefetch_bytes(session_request_of(r->link.next), sizeof *r);
         }
         session->reply_bytes -= r->reply.size;
         session->front->reply(session, r);
