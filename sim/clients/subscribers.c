@@ -11,6 +11,8 @@
 #define THINK_US_MAX (600 * MS_US)
 #define PATIENCE_US (6 * SECOND_US)
 #define BATCH_MAX 4u
+/* One in so many seeds has further subscribers. Its nodes take a few for a crowd (env_setup.c). */
+#define CROWDED_SEEDS 6u
 #define PING_US SECOND_US
 /*
  * A node may need 5 s to give up a silent link, and then waits for the publisher to come back.
@@ -210,7 +212,10 @@ static void take_push(struct sim_subscriber *sub, struct bytes push)
 {
     struct resp_value word = asker_take(&push);
     (void)asker_take(&push);
-    if (bytes_equal_text(word.text, "subscribe")) {
+    if (bytes_equal_text(word.text, "pmessage")) {
+        (void)asker_take(&push);
+    }
+    if (bytes_equal_text(word.text, "subscribe") || bytes_equal_text(word.text, "psubscribe")) {
         sub->is_confirmed = true;
         sub->owed = news_count(sub->all);
         sub->overdue = NONE;
@@ -269,7 +274,11 @@ static void on_connected(void *owner)
     };
     struct sim_subscriber *sub = owner;
     sub->is_connected = true;
-    sim_conn_send(sub->conn, bytes_of_text(requests[sub->kind]));
+    /* A message that also goes to a pattern ends its bundle. */
+    bool has_pattern = sub == &sub->all->subscribers[sub->machine][SUBSCRIBERS_OF_MACHINE - 1] &&
+                       prng_chance(&sub->all->prng, 500);
+    sim_conn_send(sub->conn,
+                  bytes_of_text(has_pattern ? "PSUBSCRIBE new?\r\n" : requests[sub->kind]));
 }
 
 static void connect_to(struct sim_subscriber *sub, const struct sim_env *e)
@@ -336,8 +345,9 @@ void subscribers_init(struct subscribers *s,
         struct publisher *p = &s->publishers[i];
         *p = (struct publisher){.all = s, .machine = i};
         asker_init(&p->asker, workload, PURPOSE_SUBSCRIBERS + 1 + i, on_published, p);
-        for (enum news_kind kind = 0; kind < NEWS_KIND_COUNT; kind++) {
-            struct sim_subscriber *sub = &s->subscribers[i][kind];
+        for (unsigned n = 0; n < SUBSCRIBERS_OF_MACHINE; n++) {
+            struct sim_subscriber *sub = &s->subscribers[i][n];
+            enum news_kind kind = n == NEWS_KEY_EVENT ? NEWS_KEY_EVENT : NEWS_MESSAGE;
             *sub = (struct sim_subscriber){.all = s, .machine = i, .kind = kind};
             buf_init(&sub->input, SIZE_MAX / 2);
             buf_init(&sub->got, SIZE_MAX / 2);
@@ -349,9 +359,9 @@ void subscribers_deinit(struct subscribers *s)
 {
     for (unsigned i = 0; i < SIM_NODES_MAX; i++) {
         asker_deinit(&s->publishers[i].asker);
-        for (enum news_kind kind = 0; kind < NEWS_KIND_COUNT; kind++) {
-            buf_deinit(&s->subscribers[i][kind].input);
-            buf_deinit(&s->subscribers[i][kind].got);
+        for (unsigned n = 0; n < SUBSCRIBERS_OF_MACHINE; n++) {
+            buf_deinit(&s->subscribers[i][n].input);
+            buf_deinit(&s->subscribers[i][n].got);
         }
     }
     buf_deinit(&s->news);
@@ -359,11 +369,15 @@ void subscribers_deinit(struct subscribers *s)
 
 void subscribers_start(struct subscribers *s)
 {
+    bool is_crowded = world_of(s)->seed % CROWDED_SEEDS == 0;
     for (unsigned i = 0; s->options.is_on && i < s->workload->network->machine_count; i++) {
         publish_later(&s->publishers[i]);
         world_schedule(world_of(s), 1, fire_look, &s->subscribers[i][NEWS_MESSAGE], NULL, 0);
         if (s->options.has_key_events) {
             world_schedule(world_of(s), 1, fire_look, &s->subscribers[i][NEWS_KEY_EVENT], NULL, 0);
+        }
+        for (unsigned n = NEWS_KIND_COUNT; is_crowded && n < SUBSCRIBERS_OF_MACHINE; n++) {
+            world_schedule(world_of(s), 1, fire_look, &s->subscribers[i][n], NULL, 0);
         }
     }
 }
@@ -376,8 +390,8 @@ void subscribers_drain(struct subscribers *s)
 bool subscribers_are_idle(const struct subscribers *s)
 {
     for (unsigned i = 0; i < SIM_NODES_MAX; i++) {
-        for (enum news_kind kind = 0; kind < NEWS_KIND_COUNT; kind++) {
-            if (s->subscribers[i][kind].conn != NULL) {
+        for (unsigned n = 0; n < SUBSCRIBERS_OF_MACHINE; n++) {
+            if (s->subscribers[i][n].conn != NULL) {
                 return false;
             }
         }

@@ -9,6 +9,9 @@
 #include "sim/checkers/tally.h"
 #include "sim/clients/connection.h"
 
+/* In some runs a machine has this many. The further ones hear messages. */
+#define SUBSCRIBERS_OF_MACHINE 5u
+
 struct subscribers_options {
     bool is_on;
     bool has_key_events;
@@ -60,7 +63,7 @@ struct subscribers {
     const struct sim_env *victim;
     struct publisher publishers[SIM_NODES_MAX];
     /* private */
-    struct sim_subscriber subscribers[SIM_NODES_MAX][NEWS_KIND_COUNT];
+    struct sim_subscriber subscribers[SIM_NODES_MAX][SUBSCRIBERS_OF_MACHINE];
     struct prng prng;
     struct buf news; /* struct news, by number */
     bool is_draining;

@@ -3,6 +3,7 @@ pubsub_lib = static_library(
     'room_pubsub',
     files(
         'work_queue.c',
+        'bundle.c',
         'distances.c',
         'links.c',
         'pubsub.c',

@@ -189,6 +189,9 @@ void pubsub_flush(struct pubsub *p)
     bool has_work_queue = !work_queue_is_empty(&p->work_queue) && !p->is_stopped;
     if (has_work_queue) {
         work_queue_work(p);
+    }
+    pubsub_deliver_bundle(p);
+    if (has_work_queue) {
         finish_waiters(p);
     }
     p->work_queue.steps = 0;
@@ -275,6 +278,8 @@ struct pubsub *pubsub_create(const struct pubsub_options *options)
     buf_init(&p->fan_out.text, BUF_UNBOUNDED);
     list_init(&p->work_queue.jobs);
     buf_init(&p->key, 1 + LIMIT_CHANNEL_BYTES);
+    buf_init(&p->bundle.resp2, BUF_UNBOUNDED);
+    buf_init(&p->bundle.resp3, BUF_UNBOUNDED);
     buf_init(&p->frame, BUF_UNBOUNDED);
     buf_init(&p->outbox, BUF_UNBOUNDED);
     p->tick.cb = tick_due;
@@ -284,6 +289,7 @@ struct pubsub *pubsub_create(const struct pubsub_options *options)
 
 void pubsub_stop(struct pubsub *p)
 {
+    pubsub_deliver_bundle(p);
     tallies_tell_news(p);
     links_send(p);
     p->is_stopped = true;
@@ -302,6 +308,8 @@ void pubsub_destroy(struct pubsub *p)
         buf_deinit(&p->key);
         buf_deinit(&p->fan_out.channel);
         buf_deinit(&p->fan_out.text);
+        buf_deinit(&p->bundle.resp2);
+        buf_deinit(&p->bundle.resp3);
         buf_deinit(&p->frame);
         buf_deinit(&p->outbox);
         channel_deinit(&p->channel);

@@ -4,6 +4,7 @@
 
 #include "base/omap.h"
 #include "peer/channel.h"
+#include "pubsub/bundle.h"
 #include "pubsub/pubsub.h"
 
 /* Buffers that have grown larger than this are freed after use. */
@@ -127,6 +128,14 @@ struct fan_out {
     struct buf text;
 };
 
+/* These messages are owed to all present subscriptions of the topic, in either protocol. */
+struct bundle {
+    struct topic *topic; /* Invariant: it is NULL exactly if the buffers are empty. */
+    struct buf resp2;
+    struct buf resp3;
+    bool (*speaks_resp2)(struct subscriber *s); /* NULL unless bundles are allowed */
+};
+
 struct pubsub {
     struct pubsub_options options;
     struct omap topics;                    /* by kind and name */
@@ -149,6 +158,7 @@ struct pubsub {
     struct list waiters;
     struct work_queue work_queue;
     struct fan_out fan_out;
+    struct bundle bundle;
     struct topic *unforgotten; /* A job that walks all topics goes on here. Otherwise it is NULL. */
     struct env_timer again;    /* forces another turn */
     struct env_timer tick;
@@ -245,7 +255,17 @@ static inline uint32_t topic_count_at(const struct topic *t, uint32_t node)
     return node <= t->node_last ? t->counts[node - 1] : 0;
 }
 
+/* bundle.c */
+bool bundle_takes(const struct pubsub *p, const struct topic *t, size_t message_bytes);
+/* Returns the steps that the delivery of this message will take. */
+uint64_t bundle_add(struct pubsub *p, struct topic *t, struct bytes channel, struct bytes text);
+
 /* subscribers.c */
+void subscribers_write_frame(struct buf *out,
+                             const struct topic *t,
+                             struct bytes channel,
+                             struct bytes text);
+void subscribers_give_bundle(struct pubsub *p, struct bundle *b);
 /* Ends one subscription of a subscriber that has left. Returns false after the last. */
 bool subscribers_end_next(struct pubsub *p, struct subscriptions *all);
 bool subscribers_evict_next(struct pubsub *p, struct eviction *eviction);

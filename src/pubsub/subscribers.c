@@ -109,6 +109,7 @@ void pubsub_reserve(struct pubsub *p, struct subscriber *s, size_t count, size_t
 
 void pubsub_subscribe(struct pubsub *p, struct subscriber *s, struct topic_name topic)
 {
+    pubsub_deliver_bundle(p);
     struct pair pair = {subscriptions_of(p, s), topic_find_or_add(p, topic)};
     if (find(p, pair) != NULL) {
         return;
@@ -172,6 +173,10 @@ static bool end(struct pubsub *p, struct subscription *subscription)
 {
     struct pair pair = subscription->pair;
     struct topic_name topic = pair.topic->id;
+    /* Only a subscriber that has left can find a bundle here, and the last one takes the topic. */
+    if (pair.topic == p->bundle.topic && topic_count_at(pair.topic, p->options.node) == 1) {
+        pubsub_deliver_bundle(p);
+    }
     if (pair.topic->rest != NULL) {
         rest_leave(pair.topic->rest, &subscription->topic_link);
     }
@@ -195,6 +200,7 @@ static bool end(struct pubsub *p, struct subscription *subscription)
 
 void pubsub_unsubscribe(struct pubsub *p, struct subscriber *s, struct topic_name topic)
 {
+    pubsub_deliver_bundle(p);
     struct pair pair = {s->all, topic_find(p, topic)};
     struct subscription *subscription = s->all != NULL && pair.topic != NULL ? find(p, pair) : NULL;
     if (subscription != NULL && !end(p, subscription)) {
@@ -262,6 +268,7 @@ static void disconnect(const struct pubsub *p, struct subscriptions *all)
 
 void subscribers_disconnect_all(struct pubsub *p)
 {
+    pubsub_deliver_bundle(p);
     while (!list_is_empty(&p->subscribers)) {
         disconnect(p, container_of(p->subscribers.next, struct subscriptions, link));
     }
@@ -274,6 +281,7 @@ bool pubsub_has_key_subscribers(const struct pubsub *p)
 
 void pubsub_disconnect_key_subscribers(struct pubsub *p)
 {
+    pubsub_deliver_bundle(p);
     list_each_safe(link, &p->subscribers) {
         struct subscriptions *all = container_of(link, struct subscriptions, link);
         if (all->key_count > 0) {
@@ -287,10 +295,10 @@ static struct subscriptions *owner_of(struct list *topic_link)
     return container_of(topic_link, struct subscription, topic_link)->pair.owner;
 }
 
-static void write_frame(struct buf *out,
-                        const struct topic *t,
-                        struct bytes channel,
-                        struct bytes text)
+void subscribers_write_frame(struct buf *out,
+                             const struct topic *t,
+                             struct bytes channel,
+                             struct bytes text)
 {
     static const char *const words[TOPIC_KIND_COUNT] = {"message", "pmessage", "smessage"};
     bool is_pattern = t->id.kind == TOPIC_PATTERN;
@@ -332,7 +340,7 @@ static uint64_t deliver_some(struct pubsub *p,
             }
         }
         if (p->frame.size == 0) {
-            write_frame(&p->frame, t, channel, text);
+            subscribers_write_frame(&p->frame, t, channel, text);
         }
         steps += p->frame.size;
         if (!p->options.events->deliver(all->subscriber, &p->frame)) {
@@ -341,6 +349,20 @@ static uint64_t deliver_some(struct pubsub *p,
     }
     buf_clear(&p->frame, PUBSUB_BYTES_KEPT);
     return steps;
+}
+
+void subscribers_give_bundle(struct pubsub *p, struct bundle *b)
+{
+    list_each(link, &b->topic->subscriptions) {
+        struct subscriptions *all = owner_of(link);
+        if (list_is_empty(&all->link)) {
+            continue;
+        }
+        struct buf *frames = b->speaks_resp2(all->subscriber) ? &b->resp2 : &b->resp3;
+        if (!p->options.events->deliver(all->subscriber, frames)) {
+            list_remove(&all->link);
+        }
+    }
 }
 
 /* Key events do not pass the work queue, so they cannot wait in it. */
@@ -355,8 +377,13 @@ static uint64_t deliver(struct pubsub *p,
     if (list_is_empty(&t->subscriptions)) {
         return 0;
     }
-    if (key != NULL ||
-        (topic_count_at(t, p->options.node) <= PUBSUB_FAN_OUT && !subscribers_are_owed(p))) {
+    bool fits_turn =
+        topic_count_at(t, p->options.node) <= PUBSUB_FAN_OUT && !subscribers_are_owed(p);
+    if (key == NULL && fits_turn && bundle_takes(p, t, channel.size + text.size)) {
+        return bundle_add(p, t, channel, text);
+    }
+    pubsub_deliver_bundle(p); /* This message must not overtake those. */
+    if (key != NULL || fits_turn) {
         return deliver_some(p, &all, channel, text, key, UINT64_MAX);
     }
     if (!subscribers_are_owed(p)) {
@@ -499,6 +526,7 @@ bool subscribers_evict_next(struct pubsub *p, struct eviction *eviction)
         mem_free(eviction);
         return false;
     }
+    pubsub_deliver_bundle(p);
     eviction->has_begun = true;
     p->unforgotten = topic_after(p, t);
     p->work_queue.steps += t->id.name.size;
@@ -524,11 +552,12 @@ static bool reaches(const struct pubsub_announcement *a, const struct topic *pat
 static void announce_to(struct pubsub *p, struct topic *t, const struct pubsub_announcement *a)
 {
     struct buf text = buf_empty(LIMIT_MESSAGE_BYTES);
+    pubsub_deliver_bundle(p);
     list_each(link, &t->subscriptions) {
         struct subscriptions *all = owner_of(link);
         size_t index = 0;
         while (!list_is_empty(&all->link) && a->write(a->ctx, all->subscriber, index++, &text)) {
-            write_frame(&p->frame, t, a->channel, buf_bytes(&text));
+            subscribers_write_frame(&p->frame, t, a->channel, buf_bytes(&text));
             if (!p->options.events->deliver(all->subscriber, &p->frame)) {
                 list_remove(&all->link);
             }

@@ -2,14 +2,16 @@
  * This file connects clients to src/pubsub. It keeps their commands of pub/sub in order, holds the
  * replies until the other nodes know, and puts messages into the output.
  */
-#include "command/pubsub.h"
+#include "gateway/session/pubsub.h"
 
 #include "base/assert.h"
 #include "command/admin/cluster_mode.h"
 #include "command/admin/settings.h"
+#include "command/pubsub.h"
 #include "gateway/session/failures.h"
 #include "gateway/session/internal.h"
 #include "protocol/resp_writer.h"
+#include "pubsub/bundle.h"
 
 /*
  * The cost of a message is its bytes plus its steps. A connection publishes no more once this much
@@ -42,6 +44,14 @@ bool session_pubsub_awaits_place(struct session *session)
     return true;
 }
 
+/* A subscriber gets what has been published before the reply to its command (PUBSUB-12). */
+static void take_bundle(struct session *session)
+{
+    if (subscriber_is_active(&session->client.subscriber)) {
+        pubsub_deliver_bundle(session->server->facts.pubsub);
+    }
+}
+
 /* The ticket is drawn once, because under steady load the work queue may never be empty. */
 bool session_pubsub_awaits_work_queue(struct session *session)
 {
@@ -51,6 +61,7 @@ bool session_pubsub_awaits_work_queue(struct session *session)
     }
     if (pubsub_has_reached(s->facts.pubsub, session->pubsub.ticket)) {
         session->pubsub.ticket = 0;
+        take_bundle(session);
         return false;
     }
     session_wait_begin(session, AWAIT_WORK_QUEUE, NULL);
@@ -109,6 +120,7 @@ void session_pubsub_note(struct session_request *r)
 {
     struct session *session = r->session;
     struct published published = session->client.published;
+    take_bundle(session);
     r->published_cost = published.bytes > 0 ? published.bytes + published.steps : 0;
     session->server->steps += published.bytes + published.steps;
     if (session->client.has_subscribed) {
@@ -201,6 +213,11 @@ static bool on_deliver(struct subscriber *subscriber, struct buf *frame)
     return true;
 }
 
+static bool speaks_resp2(struct subscriber *subscriber)
+{
+    return session_of_subscriber(subscriber)->client.resp == 2;
+}
+
 static void on_gap(struct subscriber *subscriber)
 {
     const struct session *session = session_of_subscriber(subscriber);
@@ -227,4 +244,13 @@ const struct pubsub_events *server_pubsub_events(void)
         .evicted = on_evicted,
     };
     return &events;
+}
+
+struct pubsub *server_create_pubsub(const struct pubsub_options *options)
+{
+    struct pubsub_options own = *options;
+    own.events = server_pubsub_events();
+    struct pubsub *p = pubsub_create(&own);
+    pubsub_allow_bundles(p, speaks_resp2);
+    return p;
 }

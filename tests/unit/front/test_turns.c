@@ -2,6 +2,7 @@
 #include "acl/acl_world.h"
 #include "base/level.h"
 #include "gateway/session/internal.h"
+#include "gateway/session/pubsub.h"
 #include "protocol/resp_writer.h"
 #include "server_world.h"
 
@@ -38,9 +39,8 @@ static void start(void)
 {
     static const uint32_t level = LEVEL_NEWEST;
     scene_start(&s);
-    pubsub = pubsub_create(&(struct pubsub_options){
+    pubsub = server_create_pubsub(&(struct pubsub_options){
         .env = &s.below.env.base,
-        .events = server_pubsub_events(),
         .node = 1,
         .node_count = 1,
         .level = &level,
@@ -233,5 +233,82 @@ TEST(unsubscribing_does_not_overtake_the_backlog)
     feed(session, "UNSUBSCRIBE\r\n");
     rest();
     CHECK_EQ(a.got.size, count * strlen(frame) + strlen(end));
+    stop();
+}
+
+#define MESSAGE(type, channel, text)                                                               \
+    type "3\r\n$7\r\nmessage\r\n$1\r\n" channel "\r\n$1\r\n" text "\r\n"
+
+static void publish(const char *channel, const char *text)
+{
+    pubsub_publish(pubsub,
+                   (struct topic_name){TOPIC_CHANNEL, bytes_of_text(channel)},
+                   bytes_of_text(text));
+}
+
+/* Both callers subscribe to c and d, and only `a` to e. Returns the session of b. */
+static struct session *start_two_subscribers(struct caller *b)
+{
+    start();
+    caller_start(b, &s);
+    say(&a, "SUBSCRIBE c d e\r\n");
+    say(b, "HELLO 3\r\nSUBSCRIBE c d\r\n");
+    (void)heard(&a);
+    (void)heard(b);
+    return last_session(&s);
+}
+
+TEST(bundles_keep_the_order_of_all_topics_in_both_protocols)
+{
+    static struct caller b;
+    (void)start_two_subscribers(&b);
+    publish("c", "1");
+    publish("c", "2");
+    publish("d", "3");
+    publish("e", "4");
+    publish("c", "5");
+    rest();
+    CHECK_TEXT(heard(&a),
+               MESSAGE("*", "c", "1") MESSAGE("*", "c", "2") MESSAGE("*", "d", "3")
+                   MESSAGE("*", "e", "4") MESSAGE("*", "c", "5"));
+    CHECK_TEXT(heard(&b),
+               MESSAGE(">", "c", "1") MESSAGE(">", "c", "2") MESSAGE(">", "d", "3")
+                   MESSAGE(">", "c", "5"));
+    caller_leave(&b);
+    stop();
+}
+
+TEST(no_command_of_a_subscriber_overtakes_a_bundle)
+{
+    static struct caller b;
+    struct session *of_b = start_two_subscribers(&b);
+    feed(of_b, "PUBLISH c 1\r\n");
+    publish("c", "2");
+    feed(of_b, "RESET\r\n");
+    rest();
+    CHECK_TEXT(heard(&b), MESSAGE(">", "c", "1") ":2\r\n" MESSAGE(">", "c", "2") "+RESET\r\n");
+    caller_leave(&b);
+    stop();
+}
+
+TEST(a_bundle_is_not_for_a_newcomer_and_ends_with_its_topic)
+{
+    static struct caller b;
+    static struct caller newcomer;
+    struct session *of_b = start_two_subscribers(&b);
+    caller_start(&newcomer, &s);
+    publish("c", "1");
+    feed(last_session(&s), "SUBSCRIBE c\r\n");
+    publish("d", "2");
+    publish("c", "3");
+    publish("d", "4");
+    session_close(session);
+    session_close(of_b);
+    CHECK_EQ(pubsub_topic_count(pubsub, TOPIC_CHANNEL), 1u);
+    rest();
+    CHECK_TEXT(heard(&newcomer),
+               "*3\r\n$9\r\nsubscribe\r\n$1\r\nc\r\n:1\r\n" MESSAGE("*", "c", "3"));
+    caller_leave(&newcomer);
+    caller_leave(&b);
     stop();
 }
