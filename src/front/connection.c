@@ -313,18 +313,21 @@ static void on_answered(struct session *session)
 static void on_push(struct session *session, struct bytes frame)
 {
     struct connection *c = connection_of(&session->link);
-    if (session->is_dormant) {
-        output_reserve(&c->output, frame.size); /* All of a crowd may get this at once. */
-        session_activate(session);
-    }
+    session_activate(session);
     session_mark_dirty(session);
     connection_uncork(c);
+    c->front->is_outpaced |= c->output.size > 0 && c->urgency != URGENCY_HIGH && !c->is_sending;
     if (c->output.size >= OUTPUT_PIECE_BYTES && !c->is_sending) {
         connection_hurry(c);
         list_remove(&session->dirty_link);
         list_insert_before(c->front->unflushed.next, &session->dirty_link);
     }
-    output_append(&c->output, frame);
+    if (c->is_sending) {
+        /* A stuck client would keep alive, uncounted, what others append to a shared block. */
+        output_append(&c->output, frame);
+    } else {
+        output_push(&c->output, frame, &c->front->latest_push);
+    }
     count_memory(c);
 }
 

@@ -12,7 +12,7 @@
 enum urgency {
     URGENCY_LOW,
     URGENCY_HIGH,       /* Since its last flush it has had input, a reply, or much to send. */
-    URGENCY_BACKGROUND, /* Its session's dirty_link is in front.background. */
+    URGENCY_BACKGROUND, /* Its session's dirty_link is in front.background or front.wave. */
 };
 
 struct connection {
@@ -112,6 +112,11 @@ void front_find_dormant(struct front *f, unsigned flushed);
 /* Takes a dirty connection of low urgency. The first few of a turn pass, and false is returned. */
 bool connection_go_to_background(struct connection *c, unsigned *inout_passed);
 void connection_become_urgent(struct connection *c);
+bool front_has_background(const struct front *f);
+/* Returns whether front_take_background has a connection now. */
+bool front_wave_is_due(const struct front *f);
+/* Returns the dirty_link of the next connection to serve in the background, or NULL. */
+struct list *front_take_background(struct front *f);
 
 static inline void connection_hurry(struct connection *c)
 {

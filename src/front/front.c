@@ -20,10 +20,12 @@ enum status front_start(struct front *f,
     list_init(&f->holders);
     list_init(&f->corked);
     list_init(&f->background);
+    list_init(&f->wave);
     if (f->options.active_max == 0) {
         f->options.active_max = SERVER_ACTIVE_CONNECTIONS;
     }
     f->again.cb = env_timer_do_nothing;
+    f->wave_pause.cb = env_timer_do_nothing;
     server->front = &connection_front;
     f->zookeeper = zk_port_create(server, &options->zookeeper);
     return front_listen(f, error);
@@ -32,6 +34,7 @@ enum status front_start(struct front *f,
 void front_deinit(struct front *f)
 {
     zk_port_destroy(f->zookeeper);
+    shared_unref(f->latest_push);
 }
 
 /* ---- turns ----------------------------------------------------------------------------------- */
@@ -97,8 +100,11 @@ static void flush_some(struct front *f, struct list *flushed)
         }
     }
     writes = MIN(writes, SERVER_TURN_WRITES - SERVER_BACKGROUND_WRITES);
-    while (writes < SERVER_TURN_WRITES && (link = list_take_first(&f->background)) != NULL) {
+    while (writes < SERVER_TURN_WRITES && (link = front_take_background(f)) != NULL) {
         writes += flush_one(dirty_of(link), flushed);
+    }
+    if (!front_has_background(f) && list_is_empty(&f->unflushed)) {
+        f->is_outpaced = false;
     }
 }
 
@@ -109,8 +115,10 @@ void front_flush(struct front *f)
     unsigned count = 0;
     list_init(&flushed);
     flush_some(f, &flushed);
-    if (!list_is_empty(&f->unflushed) || !list_is_empty(&f->holders) ||
-        !list_is_empty(&f->background) || !list_is_empty(&f->server->deferred)) {
+    shared_unref(f->latest_push);
+    f->latest_push = NULL;
+    if (!list_is_empty(&f->unflushed) || !list_is_empty(&f->holders) || front_wave_is_due(f) ||
+        !list_is_empty(&f->server->deferred)) {
         env_timer_start(f->env, &f->again, 0);
     }
     f->server->steps = 0;
@@ -145,6 +153,7 @@ static void stop_input(struct front *f)
     env_timer_stop(f->env, &f->idle_timer);
     env_timer_stop(f->env, &f->stuck_timer);
     env_timer_stop(f->env, &f->spare_timer);
+    env_timer_stop(f->env, &f->wave_pause);
     server_stop(f->server);
     uint64_t limit_ms = env_patience_ms(f->env, SERVER_STOP_LIMIT_MS, SERVER_STOP_LIMIT_TRIPS);
     env_timer_start(f->env, &f->stop_timer, limit_ms);
@@ -191,7 +200,7 @@ bool front_is_stopped(const struct front *f)
     if (zk_port_has_clients(f->zookeeper) || zk_port_has_reports(f->zookeeper)) {
         return false; /* Each of these connections may leave a report when it closes. */
     }
-    if (!list_is_empty(&f->background)) {
+    if (front_has_background(f)) {
         return false; /* front_close_all would close all of them in one turn. */
     }
     list_each(link, &f->server->sessions) {

@@ -108,9 +108,14 @@ struct front {
     uint32_t beyond_count;       /* connections that are in a spare place, or were closed in one */
     uint64_t refused_maxclients; /* the setting at the last refusal */
     struct env_timer spare_timer;
-    struct list unflushed;  /* dirty connections for which earlier turns had no write left */
-    struct list holders;    /* those with leases, which do not queue behind them */
-    struct list background; /* dirty connections whose clients wait for no reply */
+    struct list unflushed;       /* dirty connections for which earlier turns had no write left */
+    struct list holders;         /* those with leases, which do not queue behind them */
+    struct list background;      /* dirty connections whose clients wait for no reply */
+    struct list wave;            /* those of them that are being served now (crowd.c) */
+    uint32_t wave_writes;        /* sockets that this wave has served */
+    bool is_outpaced;            /* A push has found another that waits for its wave. */
+    struct env_timer wave_pause; /* While it runs, no wave begins. */
+    struct shared *latest_push;  /* for output_push, until the turn ends; or NULL */
     struct list *idle_next; /* The idle check goes on at this link of server.sessions; or NULL. */
     uint64_t memory_before; /* server_memory() when over_budget_timer was started */
     struct list corked;     /* connections that wait for the rest of a round, oldest first */

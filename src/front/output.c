@@ -14,6 +14,11 @@
 struct output_block {
     struct list link;
     struct buf bytes;
+    /*
+     * Unless this is NULL, the block is a prefix of it, and `bytes` has only a size and a capacity.
+     * Other outputs may append to it, up to BLOCK_BYTES_MAX, but never change it otherwise.
+     */
+    struct shared *shared;
 };
 
 static struct output_block *block_of(struct list *link)
@@ -32,6 +37,7 @@ static void block_destroy(struct output *out, struct output_block *block)
     out->memory -= sizeof *block + block->bytes.capacity;
     list_remove(&block->link);
     buf_deinit(&block->bytes);
+    shared_unref(block->shared);
     mem_free(block);
 }
 
@@ -57,6 +63,16 @@ static struct output_block *add_block(struct output *out)
     return block;
 }
 
+static void unshare(struct output_block *block)
+{
+    struct bytes own = bytes_of(block->shared->buf.data, block->bytes.size);
+    reached("server: an output stops sharing its pushes");
+    buf_init(&block->bytes, BUF_UNBOUNDED);
+    buf_append_bytes(&block->bytes, own);
+    shared_unref(block->shared);
+    block->shared = NULL;
+}
+
 void output_append(struct output *out, struct bytes replies)
 {
     struct output_block *last = block_of(out->blocks.prev);
@@ -67,20 +83,65 @@ void output_append(struct output *out, struct bytes replies)
         last = add_block(out);
     }
     out->memory -= last->bytes.capacity;
+    if (last->shared != NULL) {
+        unshare(last);
+    }
     buf_append_bytes(&last->bytes, replies);
     out->memory += last->bytes.capacity;
     out->size += replies.size;
 }
 
-void output_reserve(struct output *out, size_t size)
+/* Returns false if another output has continued the block with something else. */
+static bool extend_shared(struct output *out, struct output_block *block, struct bytes push)
 {
-    if (list_is_empty(&out->blocks) && size > 0) {
-        struct buf *bytes = &add_block(out)->bytes;
-        bytes->size_max = size;
-        (void)buf_reserve(bytes, size);
-        bytes->size_max = BUF_UNBOUNDED;
-        out->memory += bytes->capacity;
+    struct buf *all = &block->shared->buf;
+    size_t at = block->bytes.size;
+    if (at == all->size) {
+        buf_append_bytes(all, push);
+    } else if (push.size > all->size - at ||
+               !bytes_equal(push, bytes_of(all->data + at, push.size))) {
+        return false;
     }
+    out->memory += all->capacity - block->bytes.capacity;
+    out->size += push.size;
+    block->bytes.capacity = all->capacity;
+    block->bytes.size += push.size;
+    return true;
+}
+
+/* The memory has no room to spare, because each of a crowd may count it. */
+static struct shared *create_shared(size_t capacity)
+{
+    struct buf room = buf_empty(capacity);
+    (void)buf_reserve(&room, capacity);
+    room.size_max = BUF_UNBOUNDED;
+    return shared_create(&room);
+}
+
+void output_push(struct output *out, struct bytes push, struct shared **inout_latest)
+{
+    struct output_block *last = block_of(out->blocks.prev);
+    if (push.size == 0) {
+        return;
+    }
+    if (out->size == 0) {
+        output_clear(out);
+    } else if (last->bytes.size + push.size <= BLOCK_BYTES_MAX) {
+        if (last->shared == NULL || !extend_shared(out, last, push)) {
+            output_append(out, push);
+        }
+        return;
+    }
+    last = add_block(out);
+    last->shared = *inout_latest;
+    if (last->shared != NULL && extend_shared(out, last, push)) {
+        reached("server: outputs share a push");
+    } else {
+        shared_unref(*inout_latest);
+        last->shared = *inout_latest = create_shared(push.size);
+        (void)extend_shared(out, last, push);
+    }
+    (void)shared_ref(last->shared);
 }
 
 void output_take(struct output *out, struct buf *reply)
@@ -111,11 +172,12 @@ struct bytes output_next(struct output *out, size_t size_max)
     if (out->leaving == 0) {
         out->leaving = out->size;
     }
-    const struct buf *first = &block_of(out->blocks.next)->bytes;
-    size_t size = first->size - out->passed;
+    const struct output_block *first = block_of(out->blocks.next);
+    const uint8_t *data = first->shared != NULL ? first->shared->buf.data : first->bytes.data;
+    size_t size = first->bytes.size - out->passed;
     size = MIN(size, out->leaving); /* the block may have grown since */
     ensure(size > 0);
-    return bytes_of(first->data + out->passed, MIN(size, size_max));
+    return bytes_of(data + out->passed, MIN(size, size_max));
 }
 
 void output_pass(struct output *out, size_t size)
@@ -133,7 +195,7 @@ void output_pass(struct output *out, size_t size)
         return;
     }
     out->passed = 0;
-    if (out->size == 0 && first->bytes.capacity <= BLOCK_BYTES_KEPT) {
+    if (out->size == 0 && first->shared == NULL && first->bytes.capacity <= BLOCK_BYTES_KEPT) {
         first->bytes.size = 0; /* keep the block for the next reply */
     } else {
         block_destroy(out, first);

@@ -7,6 +7,7 @@
 
 #include "base/bytes.h"
 #include "base/list.h"
+#include "base/shared.h"
 
 struct output {
     size_t size;     /* bytes not yet handed to the socket */
@@ -24,8 +25,12 @@ void output_clear(struct output *out);
 /* Appends complete replies and leaves `reply` empty. A large buffer is taken over, not copied. */
 void output_take(struct output *out, struct buf *reply);
 void output_append(struct output *out, struct bytes replies);
-/* Gives an output without memory just so much, which is less than an append would take. */
-void output_reserve(struct output *out, size_t size);
+/*
+ * Appends what many outputs may get one after the other. They share its memory for as long as they
+ * get the same, but each counts it in full. `inout_latest` lets them find each other. It starts as
+ * NULL, and is a reference that the caller may drop at any time.
+ */
+void output_push(struct output *out, struct bytes push, struct shared **inout_latest);
 
 /* Returns the bytes queued after the current send. They pile up if the client does not read. */
 static inline size_t output_waiting(const struct output *out)

@@ -2,6 +2,7 @@
 #include <malloc.h>
 #include <time.h>
 
+#include "gateway/session/pubsub.h"
 #include "server_world.h"
 
 #define DEVICES 100000u
@@ -90,9 +91,8 @@ static void start(void)
     static const uint32_t level = LEVEL_NEWEST;
     scene_start(&s);
     s.settings.max_clients = DEVICES + 1;
-    s.server.facts.pubsub = pubsub = pubsub_create(&(struct pubsub_options){
+    s.server.facts.pubsub = pubsub = server_create_pubsub(&(struct pubsub_options){
         .env = &s.below.env.base,
-        .events = server_pubsub_events(),
         .node = 1,
         .node_count = 1,
         .level = &level,
@@ -186,6 +186,30 @@ TEST(replies_pass_a_message_to_all)
         CHECK_EQ(devices[i].got, strlen(MESSAGE));
     }
     CHECK(!front_is_crowded(&s.front));
+    stop();
+}
+
+TEST(messages_gather_between_two_waves_unless_memory_is_short)
+{
+    const unsigned last = 4 * SERVER_TURN_WRITES;
+    start();
+    add_devices(last, true);
+    feed(devices, "PUBLISH all hi\r\n");
+    (void)take_turn();
+    for (unsigned i = 0; i < 4; i++) {
+        feed(devices, "PUBLISH all hi\r\n");
+        rest();
+        CHECK_EQ(devices[last].got, 2 * strlen(MESSAGE));
+    }
+    check_answered_in_one_turn(&devices[last - 1]);
+    fake_env_advance(&s.below.env, last / SERVER_TURN_WRITES);
+    rest();
+    CHECK_EQ(devices[last].got, 5 * strlen(MESSAGE));
+    feed(devices, "PUBLISH all hi\r\n");
+    server_set_memory_below(&s.server, front_budget(&s.front) / 2);
+    rest();
+    CHECK_EQ(devices[last].got, 6 * strlen(MESSAGE));
+    fake_env_advance(&s.below.env, 1000);
     stop();
 }
 

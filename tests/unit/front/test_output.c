@@ -108,3 +108,75 @@ TEST(only_replies_that_have_not_begun_are_dropped)
     output_clear(&out);
     buf_deinit(&reply);
 }
+
+TEST(equal_pushes_share_memory_and_count_in_full)
+{
+    struct output outs[3];
+    struct shared *latest = NULL;
+    for (unsigned i = 0; i < COUNT_OF(outs); i++) {
+        output_init(&outs[i]);
+    }
+    for (unsigned i = 0; i < 1000 * COUNT_OF(outs); i++) {
+        output_push(&outs[i % COUNT_OF(outs)], bytes_of_text("+news\r\n"), &latest);
+    }
+    for (unsigned i = 0; i < COUNT_OF(outs); i++) {
+        CHECK(output_next(&outs[i], SIZE_MAX).data == latest->buf.data);
+        CHECK(outs[i].memory >= 7000u);
+        output_clear(&outs[i]);
+    }
+    shared_unref(latest);
+}
+
+struct listener {
+    struct output out;
+    struct buf expected;
+    size_t got;
+};
+
+static void check_next(struct listener *l, size_t size_max)
+{
+    struct bytes piece = output_next(&l->out, size_max);
+    CHECK_EQ(l->out.size, l->expected.size - l->got);
+    CHECK(piece.size == 0 || bytes_equal(piece, bytes_of(l->expected.data + l->got, piece.size)));
+    l->got += piece.size;
+    output_pass(&l->out, piece.size);
+}
+
+TEST(outputs_that_share_pushes_send_only_their_own)
+{
+    struct listener all[5] = {0};
+    struct shared *latest = NULL;
+    struct buf push = buf_empty(TEXT_MAX);
+    struct prng prng;
+    prng_init(&prng, 1);
+    for (struct listener *l = all; l < all + COUNT_OF(all); l++) {
+        output_init(&l->out);
+        buf_init(&l->expected, TEXT_MAX);
+    }
+    for (unsigned i = 0; i < STEPS; i++) {
+        bool ends_turn = prng_chance(&prng, 200);
+        push.size = 0;
+        fill(&push, &prng, prng_chance(&prng, 50) ? reply_size(&prng) : 20);
+        for (struct listener *l = all; l < all + COUNT_OF(all); l++) {
+            if (prng_chance(&prng, 850)) {
+                output_push(&l->out, buf_bytes(&push), &latest);
+                buf_append_bytes(&l->expected, buf_bytes(&push));
+            } else if (prng_chance(&prng, 300)) {
+                output_append(&l->out, bytes_of_text("+PONG\r\n"));
+                buf_append_bytes(&l->expected, bytes_of_text("+PONG\r\n"));
+            }
+            if (ends_turn) {
+                check_next(l, prng_chance(&prng, 200) ? 10 : SIZE_MAX);
+            }
+        }
+    }
+    for (struct listener *l = all; l < all + COUNT_OF(all); l++) {
+        while (l->out.size > 0) {
+            check_next(l, SIZE_MAX);
+        }
+        output_clear(&l->out);
+        buf_deinit(&l->expected);
+    }
+    shared_unref(latest);
+    buf_deinit(&push);
+}
