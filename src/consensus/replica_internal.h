@@ -87,6 +87,7 @@ struct follower {
     uint64_t flight_bytes; /* weight of the entries between these two */
     uint64_t named;        /* last entry that was sent without its payload */
     uint64_t refused;      /* No later entry is sent until this one is acknowledged. */
+    uint64_t regained;     /* Unless this is 0, it bounds the flight since a refusal. */
     uint64_t anchor_index; /* an acknowledged entry, which may have left the memory since */
     uint64_t anchor_term;
     uint64_t offered_ms;     /* of the engine's last append */
@@ -94,6 +95,7 @@ struct follower {
     uint64_t beat_ms;        /* of the last append that no queue has held up */
     uint64_t waits_since_ms; /* for room in the queue; 0 if it does not */
     uint64_t copied;         /* where the last append of replica_send_committed ended */
+    uint64_t spool_until_ms; /* Until then, it counts as being fed from a spool. */
     bool lacks_copied;       /* It has rejected an append behind that entry since. */
     struct served served;
 };

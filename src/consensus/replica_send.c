@@ -27,6 +27,10 @@
 /* The flight covers the queue, the network and the follower's sync. */
 #define FLIGHT_WINDOWS 4u
 #define FLIGHT_BYTES_MIN (16u * MIB)
+/* After a refusal the flight begins with this, and grows by what is acknowledged. */
+#define FLIGHT_BYTES_REFUSED (32u * KIB)
+/* A spool that has sent nothing for so long no longer keeps the stream back. */
+#define SPOOL_SILENCE_MS 1000u
 /* A fetch leaves the link idle for a round trip, so it is for payloads that take this many. */
 #define CARRIED_TRIPS 5u
 /* A group may have this much under way whatever other groups have queued. */
@@ -82,12 +86,14 @@ static void note_acknowledged(struct replica *r, struct follower *f, const struc
     if (match <= f->acknowledged) {
         return;
     }
+    uint64_t before = f->flight_bytes;
     for (uint64_t i = MAX(f->acknowledged + 1, r->entry_first); i <= match && match < f->sent;
          i++) {
         uint64_t weight = weight_of(replica_entry(r, i));
         f->flight_bytes -= MIN(f->flight_bytes, weight);
     }
     f->flight_bytes = match < f->sent ? f->flight_bytes : 0;
+    f->regained += f->regained > 0 ? before - f->flight_bytes : 0;
     f->acknowledged = match;
     if (replica_has_entry(r, match)) {
         f->anchor_index = match;
@@ -120,6 +126,9 @@ static uint64_t room_of(struct replica *r,
     if (f->named > f->acknowledged) {
         flight_max = f->sent == f->acknowledged + 1 ? f->flight_bytes + 1 : 0;
         flight_max = MAX(flight_max, FLIGHT_WINDOWS * limit);
+    }
+    if (f->regained > 0) {
+        flight_max = MIN(flight_max, f->regained);
     }
     if (f->flight_bytes >= flight_max) {
         return 0;
@@ -314,6 +323,9 @@ void replica_send_committed(struct replica *r,
     if (at < r->follower_count) {
         r->followers[at].copied = prev_index + count;
         r->followers[at].lacks_copied = false;
+        if (count > 0) {
+            r->followers[at].spool_until_ms = replica_now_ms(r) + SPOOL_SILENCE_MS;
+        }
     }
     (void)replica_send(r, &m, PEER_COPY);
 }
@@ -368,6 +380,9 @@ static void restart_stream(struct follower *f, uint64_t index)
     if (index < f->sent && f->refused != index + 1) {
         reached("consensus: entries are sent again");
     }
+    if (index < f->sent) {
+        f->regained = FLIGHT_BYTES_REFUSED;
+    }
     f->refused = index < f->sent ? index + 1 : 0;
     f->sent = index;
     f->acknowledged = 0;
@@ -375,6 +390,13 @@ static void restart_stream(struct follower *f, uint64_t index)
     f->anchor_term = 0;
     f->named = 0;
     f->flight_bytes = 0;
+}
+
+/* Spooled entries may still be in memory. The stream would send them twice, and not yield. */
+static bool is_fed_from_spool(struct replica *r, const struct follower *f)
+{
+    return r->index_pinned != REPLICA_PIN_NONE && f->sent < r->index_pinned &&
+           replica_now_ms(r) < f->spool_until_ms;
 }
 
 static void stream(struct replica *r,
@@ -392,7 +414,7 @@ static void stream(struct replica *r,
         r->events->wants_install(r->owner, f->id);
         has_more = false; /* Heartbeats go on, as the snapshot may take a long time. */
     }
-    while (has_more) {
+    while (has_more && !is_fed_from_spool(r, f)) {
         has_more = send_entries(r, f, link, offer);
     }
     engine_sent_up_to(r->engine, f->id, f->sent);

@@ -137,6 +137,41 @@ TEST(a_follower_that_refuses_entries_is_not_flooded)
     end(6 * VALUE_BYTES);
 }
 
+TEST(the_flight_grows_slowly_after_a_refusal)
+{
+    begin(1);
+    replica_set_full(slow->replica, true);
+    propose_values(1, KIB);
+    world_calm(w);
+    replica_set_full(slow->replica, false);
+    world_calm(w);
+    payload_bytes = 0;
+    propose_values(8, VALUE_BYTES);
+    CHECK_EQ(payload_bytes, VALUE_BYTES);
+    world_calm(w);
+    propose_values(8, VALUE_BYTES);
+    CHECK_EQ(payload_bytes, 16 * VALUE_BYTES);
+    end(16 * VALUE_BYTES);
+}
+
+TEST(the_stream_leaves_entries_to_a_spool_until_that_is_silent)
+{
+    begin(1);
+    struct replica *r = leader->replica;
+    propose_values(2, KIB);
+    world_calm(w);
+    uint64_t last = replica_applied(r);
+    struct engine_entry entry = replica_applied_entry(r, last);
+    replica_pin_entries(r, last + 1);
+    replica_send_committed(r, replica_id(slow->replica), last - 1, entry.term, &entry, 1);
+    payload_bytes = 0;
+    propose_values(1, KIB);
+    pass_holding(PEER_COPY, 500);
+    CHECK_EQ(payload_bytes, 0u);
+    pass_holding(PEER_COPY, 1000);
+    end(KIB);
+}
+
 TEST(a_queue_of_other_groups_holds_back_large_writes_for_a_while)
 {
     begin(1);
