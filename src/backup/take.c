@@ -24,7 +24,9 @@
  * So many chunks are asked for in advance, which is more than a connection carries in a round trip.
  * It costs no memory: the node answers only as fast as TCP takes the replies.
  */
-#define PULLS_AHEAD 32u
+#define PULLS_AHEAD 64u
+/* The loops of a replica and of the gateway each copy a chunk in one turn, while clients wait. */
+#define CHUNK_BYTES (256u * KIB)
 /* An error shows so much of the list of lost groups. */
 #define LOST_SHOWN_BYTES 80u
 
@@ -521,7 +523,7 @@ enum status backup_take(struct client_link *link,
     t->link = link;
     t->writer = writer;
     t->options = *options;
-    t->options.chunk_bytes = options->chunk_bytes > 0 ? options->chunk_bytes : CUT_CHUNK_BYTES_MAX;
+    t->options.chunk_bytes = options->chunk_bytes > 0 ? options->chunk_bytes : CHUNK_BYTES;
     t->options.pulls_ahead = options->pulls_ahead > 0 ? options->pulls_ahead : PULLS_AHEAD;
     t->retry = retry_of(link, options->patience_ms);
     t->retry.connect = reconnect;

@@ -9,6 +9,8 @@
 #include "base/mem.h"
 
 #define CHUNK_BYTES (256u * KIB)
+/* One sync of a whole reserve would stall each log on the same disk. */
+#define SYNC_BYTES (2u * MIB)
 #define FILE_NAME "reserve"
 #define LAST_FILE_NAME "reserve.last"
 /* A check starts early once 1/WRITTEN_PART of the reserve was written since the last one. */
@@ -103,6 +105,9 @@ static enum status fill(struct disk_watch *w, struct env_file *file, uint64_t by
             words[i] = prng_next(&w->noise);
         }
         s = env_file_write(w->env, file, at, bytes_of(words, chunk));
+        if (s == STATUS_OK && at > 0 && at % SYNC_BYTES == 0) {
+            s = env_file_sync(w->env, file);
+        }
     }
     mem_free(words);
     return s == STATUS_OK ? env_file_sync(w->env, file) : s;

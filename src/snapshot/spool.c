@@ -21,6 +21,10 @@ static enum status write_file(struct env *env, const char *path, struct spool_bl
     if (status == STATUS_OK) {
         status = env_file_write(env, file, 0, buf_bytes(&b->bytes));
     }
+    if (status == STATUS_OK) {
+        /* The kernel would otherwise write many files at once later, and stall the log. */
+        status = env_file_sync(env, file);
+    }
     env_file_close(env, file);
     return status;
 }

@@ -26,7 +26,9 @@
 #define MODE 0600
 #define OWN_DESCRIPTORS "/proc/self/fd"
 /* One large sync at the end would stall the log of a node on the same disk. */
-#define WRITE_BACK_BYTES (4u * MIB)
+#define WRITE_BACK_BYTES (512u * KIB)
+/* Packing a larger block would keep a core from a node on the same machine for milliseconds. */
+#define BLOCK_BYTES (256u * KIB)
 /* No event says that a pipe has become empty. */
 #define PIPE_POLL_MS 10
 /* A reader that cannot store the last bytes gets this long to fail. */
@@ -171,7 +173,9 @@ struct backup_sink *output_sink(struct output *o)
 
 struct backup_writer *output_create_writer(struct output *o, struct bytes secret)
 {
-    struct backup_writer_config config = {.sink = &o->sink, .secret = secret};
+    struct backup_writer_config config = {.sink = &o->sink,
+                                          .secret = secret,
+                                          .block_bytes = BLOCK_BYTES};
     draw(config.salt, sizeof config.salt);
     return backup_writer_create(&config);
 }
