@@ -207,6 +207,7 @@ struct split_steps {
     uint32_t epoch;      /* The rest is about this one. */
     uint32_t age_ms;     /* counted in ticks since this node has learned of it */
     uint64_t syncs;      /* The node is ready after so many syncs; 0 until the child has begun. */
+    uint32_t rounds;     /* syncs that it has asked for */
     bool has_told_birth;
 };
 

@@ -18,9 +18,15 @@
 #include "cluster/internal.h"
 #include "cluster/members/members.h"
 #include "shard/upkeep/split.h"
+#include "store/frozen.h"
 
 /* A plan is called off only after at least so many round trips, which hold several attempts. */
 #define PLAN_TRIPS 60u
+/* While more rows than this arrive during a sync, another follows, up to so many in all. */
+#define READY_ROWS 512u
+#define SYNC_ROUNDS 3u
+/* None follows after this part of down_ms, or a slow disk would get each plan called off. */
+#define SYNC_TIME_PART 3u
 
 /* Returns the planned child's replica on this node, or NULL. */
 static const struct replica *child_of(const struct cluster *c, const struct map_group *plan)
@@ -56,6 +62,14 @@ static void say(struct cluster *c, enum map_message type, const struct map_group
     }
 }
 
+static bool needs_another_sync(const struct cluster *c)
+{
+    const struct split_steps *steps = &c->split_steps;
+    return c->disk->store->stats.syncs >= steps->syncs && steps->rounds < SYNC_ROUNDS &&
+           store_unwritten_rows(c->disk->store) > READY_ROWS &&
+           steps->age_ms < c->options.down_ms / SYNC_TIME_PART;
+}
+
 /*
  * The upper slots pause for a sync of the store. One just before leaves little for that to do. A
  * disk that is down to its reserve may still split, because that can be the only way to empty it.
@@ -67,10 +81,12 @@ static void get_ready(struct cluster *c, const struct map_group *plan)
     if (child_of(c, plan) == NULL || c->snapshots == NULL || *epoch_ready == plan->epoch) {
         return;
     }
-    if (steps->syncs == 0) {
+    if (steps->rounds == 0 || needs_another_sync(c)) {
+        steps->rounds++;
         steps->syncs = store_sync_all(c->disk->store);
     }
     if (c->disk->store->stats.syncs >= steps->syncs && !store_lacks_space(c->disk->store)) {
+        steps->rounds = SYNC_ROUNDS;
         *epoch_ready = plan->epoch;
         say(c, MAP_MESSAGE_READY, plan);
     }
