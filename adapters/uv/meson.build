@@ -12,6 +12,7 @@ adapter_uv_sources = files(
     'uv_net.c',
     'uv_shared.c',
     'uv_work.c',
+    'uv_yield.c',
 )
 adapter_uv_lib = static_library(
     'adapter_uv',

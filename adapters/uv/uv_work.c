@@ -6,7 +6,9 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/yield.h"
 #include "uv_internal.h"
+#include "uv_yield.h"
 
 /* Beside a busy thread this gets a quarter of a core. At 19, one login would take seven seconds. */
 #define NICE_YIELDING 5
@@ -41,6 +43,7 @@ static void work(void *arg)
     uv_mutex_lock(&w->lock);
     while ((job = take_job(crew)) != NULL) {
         uv_mutex_unlock(&w->lock);
+        yield_begin(job->crew == ENV_CREW_STORE ? YIELD_WRITE : YIELD_NEVER);
         job->run(job);
         uv_mutex_lock(&w->lock);
         list_append(&w->finished, &job->link);
@@ -107,6 +110,7 @@ static void crew_join(struct uv_crew *crew)
 void uv_work_init(struct uv_env *env)
 {
     struct uv_workers *w = &env->workers;
+    uv_yield_reset();
     list_init(&w->finished);
     int failed = uv_mutex_init(&w->lock);
     ensure(failed == 0);
@@ -123,6 +127,7 @@ void uv_work_init(struct uv_env *env)
 void uv_work_close(struct uv_env *env)
 {
     struct uv_workers *w = &env->workers;
+    uv_yield_reset();
     uv_mutex_lock(&w->lock);
     w->is_ending = true;
     for (unsigned i = 0; i < ENV_CREW_COUNT; i++) {

@@ -19,6 +19,7 @@ base_lib = static_library(
         'shared.c',
         'stat.c',
         'status.c',
+        'yield.c',
     ),
     include_directories: root_inc,
     dependencies: [isal_dep, xxhash_dep],

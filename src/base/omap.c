@@ -12,6 +12,7 @@
 #include "base/endian.h"
 #include "base/list.h"
 #include "base/mem.h"
+#include "base/yield.h"
 
 /* The hash table is built above this many rows. With fewer, the tree is shallow enough. */
 #define INDEX_ROWS_MIN 16u
@@ -236,6 +237,7 @@ struct place {
 
 static struct place place_of(struct omap_node *n)
 {
+    yield_after_row(NULL, NULL); /* A write-back sorts on a worker. */
     struct bytes key = key_of(n);
     return (struct place){.first = number_at(key, 0), .second = number_at(key, 8), .node = n};
 }
@@ -244,6 +246,7 @@ static int compare_places(const void *left, const void *right)
 {
     const struct place *a = left;
     const struct place *b = right;
+    yield_after_row(NULL, NULL);
     if (a->first != b->first) {
         return a->first < b->first ? -1 : 1;
     }
@@ -663,6 +666,7 @@ struct omap_item *omap_items(const struct omap *m)
     collect(m, places);
     qsort(places, count, sizeof places[0], compare_places);
     for (size_t i = 0; i < count; i++) {
+        yield_after_row(NULL, NULL);
         items[i] = item_of(places[i].node);
     }
     mem_free(places);

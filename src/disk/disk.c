@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
+#include "keyspace/loans.h"
 #include "snapshot/spool.h"
 
 /*
@@ -384,7 +385,7 @@ static void flush_snapshots(struct disk *d)
 {
     uint64_t kept = SPARE_RESERVES * d->watch.reserve;
     uint64_t spare = d->watch.free > kept ? d->watch.free - kept : 0;
-    bool may_hold = snapshots_flush(d->snapshots, d->stats, spare);
+    bool may_hold = snapshots_flush(d->snapshots, d->background.has_clients, spare);
     for (uint32_t g = 0; may_hold && g < d->group_count; g++) {
         if (d->groups[g].replica != NULL && d->groups[g].node_count == 1) {
             replica_hold_proposals(d->groups[g].replica, false);
@@ -474,13 +475,66 @@ static void sync_after_burst(struct disk *d)
     }
 }
 
+/* The upper slots of a split wait for a sync of the store (SPLIT-6). */
+static bool awaits_birth(const struct disk *d)
+{
+    for (size_t i = 0; i < d->loans->count; i++) {
+        const struct loan *loan = &d->loans->list[i];
+        if (loan->birth.count > 0 && d->store->stats.syncs < loan->syncs) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns how much of the next write-back has gathered, by each measure that makes one due. */
+static uint64_t next_write_back_percent(const struct disk *d)
+{
+    const struct store *s = d->store;
+    uint64_t entries = disk_entries_bytes(d);
+    uint64_t by_entries = 100 * (entries - MIN(entries, d->entries_at_rest)) / entries_growth(d);
+    uint64_t by_rows = 100 * s->active.count / MAX(s->options.write_back_rows, 1);
+    uint64_t bytes_max = s->options.write_back_bytes;
+    uint64_t by_bytes = bytes_max > 0 ? 100 * s->active.bytes / bytes_max : 0;
+    return MAX(by_entries, MAX(by_rows, by_bytes));
+}
+
+/* Not all commands count, or a backup would yield to its own pulls. */
+static void share_time(struct disk *d)
+{
+    const struct store *s = d->store;
+    const struct stats *n = d->stats;
+    bool is_syncing = s->is_syncing || s->is_sync_wanted;
+    bool is_space_short = d->watch.total > 0 && d->watch.free <= SPARE_RESERVES * d->watch.reserve;
+    struct background_facts facts = {
+        .requests = n->keyspace_hits + n->keyspace_misses + n->zookeeper_reads +
+                    n->requests_forwarded + n->entries_applied,
+        .written_bytes = n->row_bytes_written,
+        .buffered_percent = s->is_writing_back ? next_write_back_percent(d) : 0,
+        .segments = MAX(d->log->stats.segments, 1) - 1,
+        .segments_max = d->garbage.segments_max,
+        .is_writing = s->is_writing_back || s->is_write_back_wanted || is_syncing,
+        .is_awaited = is_syncing && awaits_birth(d),
+        .is_pressed = d->is_behind || disk_is_full(d) || is_space_short || store_is_pressed(s) ||
+                      d->is_stopping,
+        .is_receiving = d->snapshots != NULL && snapshots_stats(d->snapshots)->receiving > 0,
+    };
+    background_update(&d->background, &facts, env_now_us(d->watch.env));
+    yield_set_share(YIELD_WRITE, d->background.write_share);
+    yield_set_share(YIELD_TIDY, d->background.tidy_share);
+}
+
 void disk_flush(struct disk *d)
 {
     disk_watch_log(d);
+    share_time(d);
     if (d->options.is_store_volatile) {
         return;
     }
     uint64_t bytes = disk_entries_bytes(d);
+    if (!d->store->is_writing_back) {
+        d->entries_at_rest = bytes;
+    }
     d->entries_bytes = MIN(d->entries_bytes, bytes);
     if (bytes - d->entries_bytes > entries_growth(d)) {
         d->entries_bytes = bytes; /* Asking again while it runs would bring a second one. */

@@ -6,6 +6,7 @@
 #define DISK_DISK_H
 
 #include "data/group_set.h"
+#include "disk/background.h"
 #include "disk/log_garbage.h"
 #include "disk/pace.h"
 #include "disk/space.h"
@@ -76,17 +77,20 @@ struct disk {
     struct log_garbage garbage;
     struct reclaim reclaim;
     struct overdue overdue;
-    uint64_t capacity;       /* the last result of disk_capacity */
-    uint64_t looks_seen;     /* watch.looks at the last flush */
-    uint64_t log_bytes_seen; /* reported to the watch; never more than the log has written */
-    uint64_t backup_bytes;   /* logged for backups since the disk became spent */
-    uint64_t entries_bytes;  /* lowest disk_entries_bytes since the last write-back */
-    uint64_t burst_from;     /* what the log had written when the last burst ended */
-    uint64_t lull_from;      /* what it had written at lull_since_us */
+    struct background background;
+    uint64_t entries_at_rest; /* bytes of entries in memory when no write-back last ran */
+    uint64_t capacity;        /* the last result of disk_capacity */
+    uint64_t looks_seen;      /* watch.looks at the last flush */
+    uint64_t log_bytes_seen;  /* reported to the watch; never more than the log has written */
+    uint64_t backup_bytes;    /* logged for backups since the disk became spent */
+    uint64_t entries_bytes;   /* lowest disk_entries_bytes since the last write-back */
+    uint64_t burst_from;      /* what the log had written when the last burst ended */
+    uint64_t lull_from;       /* what it had written at lull_since_us */
     uint64_t lull_since_us;
     uint64_t first_room;      /* free bytes at the first of looks_with_room */
     unsigned looks_with_room; /* consecutive checks of a full disk with space for a sync */
     bool is_behind;           /* New entries wait until the log or the write buffer has shrunk. */
+    bool is_stopping;         /* The owner sets this when its stop waits for the store. */
     bool admits_backup;       /* Entries pass although the disk is spent. */
     bool is_full_told;        /* Replicas and log_garbage were told of a full disk or is_behind. */
 };

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/level.h"
 #include "base/mem.h"
+#include "base/yield.h"
 #include "log/log_internal.h"
 
 /* Zeros are written in chunks as large as this many batches, or the batches would outrun them. */
@@ -396,6 +397,7 @@ static enum status drop_spares(struct log *log)
 static void release_run(struct env_work *w)
 {
     struct log *log = container_of(w, struct log, release.work);
+    yield_begin(YIELD_TIDY);
     enum status s = drop_spares(log);
     uint32_t spared = 0;
     for (uint64_t id = log->release_from; id <= log->release_last && s == STATUS_OK; id++) {

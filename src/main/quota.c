@@ -14,6 +14,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "adapters/uv/uv_yield.h"
+
 #define EXPORTED __attribute__((visibility("default")))
 
 /*
@@ -132,4 +134,11 @@ EXPORTED int link(const char *from, const char *to)
 {
     FIND_NEXT(link);
     return (int)settle(next(from, to));
+}
+
+/* This wrapper is not about quotas. RocksDB has no other way to let the freeing of tables yield. */
+EXPORTED int unlink(const char *path)
+{
+    FIND_NEXT(unlink);
+    return uv_yield_unlink(path, next);
 }

@@ -71,6 +71,7 @@ static void close_all(struct node *node)
 static void begin_last_sync(struct node *node)
 {
     node_move(node, NODE_STATE_SYNCING);
+    node->disk.is_stopping = true;
     node->skips_sync =
         !node_store_lasts(node) || !node->cluster.has_started_groups || node_is_out_of_space(node);
     if (!node->skips_sync) {

@@ -6,12 +6,13 @@
 
 #include "base/assert.h"
 #include "base/level.h"
+#include "base/yield.h"
 #include "snapshot/snapshots_internal.h"
 
-/* However much it yields, a transfer may be this many times as fast as its group's writes. */
-#define WRITES_TIMES 2u
-/* Applying a byte of small commands costs about as much as copying this many bytes of rows. */
-#define ENTRY_COST 8u
+/* An operator waits for a copy, or a group lacks a replica meanwhile. */
+#define COPY_SHARE_MIN 50u
+/* Spooled entries cost the loops' time, which cannot pause. They get their share of this rate. */
+#define ENTRIES_RATE ((uint64_t)2 * MIB)
 /* A large entry delays the next append, or the next proposal, for no longer than this. */
 #define APPEND_PAUSE_US_MAX 100000u
 #define PROPOSAL_PAUSE_US_MAX 500000u
@@ -44,21 +45,23 @@ void catch_up_tell_replica(struct sending *x)
 
 /* ---- speeds ---------------------------------------------------------------------------------- */
 
+static uint64_t short_bytes(const struct snapshots *s)
+{
+    return (s->spool.bytes + spool_room(&s->spool)) / SHORT_PART;
+}
+
 /* A transfer that runs out of room has no time to yield. */
 static bool is_short(const struct snapshots *s)
 {
-    return s->spool.bytes >= (s->spool.bytes + spool_room(&s->spool)) / SHORT_PART;
+    return s->spool.bytes >= short_bytes(s);
 }
 
-uint64_t catch_up_chunk_rate(const struct snapshots *s)
+unsigned catch_up_share(const struct snapshots *s)
 {
-    uint64_t rate = 0;
-    list_each(item, &s->sendings) {
-        const struct sending *x = container_of(item, struct sending, link);
-        rate += x->state == SENDING_CHUNKS ? WRITES_TIMES * x->written.rate : 0;
+    if (list_is_empty(&s->sendings)) {
+        return COPY_SHARE_MIN; /* A backup has no backlog. */
     }
-    rate = MAX(rate, s->yield.rate);
-    return rate < s->options.rate && !is_short(s) ? rate : s->options.rate;
+    return MAX(yield_share_for(s->spool.bytes, short_bytes(s)), COPY_SHARE_MIN);
 }
 
 /* Returns the write rate at which the transfer still comes to its end, with a margin. */
@@ -136,9 +139,9 @@ static bool must_wait(struct snapshots *s, uint64_t until_us, uint64_t now_us)
 static void send_entries(struct sending *x, uint64_t now_us)
 {
     struct snapshots *s = x->snapshots;
-    bool yields = s->yield.rate < s->yield.rate_max && !is_short(s) && x->throttle.rate == 0;
+    bool yields = s->share < YIELD_SHARE_FULL && x->throttle.rate == 0;
     uint64_t gain = MAX(x->growth_rate, x->written.rate);
-    uint64_t rate = x->written.rate + gain + s->yield.rate / ENTRY_COST;
+    uint64_t rate = x->written.rate + gain + ENTRIES_RATE * s->share / YIELD_SHARE_FULL;
     uint64_t bytes = 0;
     /* An acknowledgement waits for a sync too, which the link's window does not cover. */
     x->backlog.window_bytes = MAX(sending_window_bytes(x), s->options.backlog_bytes / 2);

@@ -435,7 +435,9 @@ void cuts_flush(struct cuts *c, bool is_disk_full)
             give_up(c, b, "the disk is nearly full");
         } else if (is_silent(c, b, CUTS_SILENCE_MS)) {
             give_up(c, b, "nobody has read it for a minute");
-        } else if (b->awaits_cut && should_write_back(c, CUTS_BUFFERED_ROWS)) {
+        } else if (b->awaits_cut && should_write_back(c, CUTS_BUFFERED_ROWS) &&
+                   c->store->writing_back.count == 0) {
+            /* Asking earlier would make the store retire the last one in long turns. */
             store_write_back_soon(c->store);
         }
     }

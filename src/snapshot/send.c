@@ -11,6 +11,9 @@
 #include "format/state_row.h"
 #include "snapshot/snapshots_internal.h"
 
+/* The receiver fetches and applies the commands of an append all at once, so it must be small. */
+#define APPEND_BYTES (32u * KIB)
+
 static void on_range(struct store_range *range);
 
 static struct snapshot_message message_of(const struct sending *x, enum snapshot_type type)
@@ -61,7 +64,7 @@ void sending_start(struct snapshots *s, uint16_t group, struct replica *r, uint6
         .replica = r,
         .receiver = receiver,
         .memory_bytes = s->options.backlog_bytes,
-        .append_bytes = s->options.chunk_bytes,
+        .append_bytes = MIN(s->options.chunk_bytes, APPEND_BYTES),
     };
     snapshot_backlog_init(&x->backlog, &backlog);
     list_append(&s->sendings, &x->link);
@@ -280,7 +283,7 @@ static bool send_chunk(struct sending *x)
     if (is_sent) {
         uint64_t now_us = env_now_us(s->env);
         uint64_t start_us = MAX(s->paid_until_us, now_us);
-        s->paid_until_us = start_us + part.size * 1000000u / catch_up_chunk_rate(s);
+        s->paid_until_us = start_us + part.size * 1000000u / s->options.rate;
         s->stats.sent_bytes += part.size;
         if (x->pulled == x->number) {
             x->heard_us = now_us;

@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/yield.h"
 #include "snapshot/snapshots_internal.h"
 
 #define SCRATCH_BYTES_MAX ((size_t)4096)
@@ -58,8 +59,7 @@ struct snapshots *snapshots_create(struct env *env,
         s->options.backlog_bytes = SNAPSHOT_BACKLOG_BYTES;
     }
     spool_init(&s->spool, env, options->dir);
-    /* Entries yield too, and a low rate limit does not bind them. */
-    yield_init(&s->yield, MAX(options->rate, SNAPSHOT_RATE_DEFAULT));
+    s->share = YIELD_SHARE_FULL;
     list_init(&s->sendings);
     list_init(&s->takings);
     buf_init(&s->message, SCRATCH_BYTES_MAX);
@@ -186,17 +186,15 @@ bool snapshots_progress(const struct snapshots *s, uint16_t group, struct snapsh
     return true;
 }
 
-bool snapshots_flush(struct snapshots *s, const struct stats *stats, uint64_t spare_bytes)
+bool snapshots_flush(struct snapshots *s, bool has_clients, uint64_t spare_bytes)
 {
     s->spool.spare = s->is_full ? 0 : spare_bytes;
-    bool is_sending = false;
+    s->share = has_clients ? catch_up_share(s) : YIELD_SHARE_FULL;
+    yield_set_share(YIELD_COPY, s->share);
     list_each_safe(item, &s->sendings) {
         struct sending *x = container_of(item, struct sending, link);
-        is_sending =
-            is_sending || x->state == SENDING_CHUNKS || snapshot_backlog_has_blocks(&x->backlog);
         catch_up_flush(x);
     }
-    yield_update(&s->yield, stats, is_sending, env_now_us(s->env));
     return !list_is_empty(&s->sendings);
 }
 

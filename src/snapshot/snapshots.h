@@ -103,11 +103,11 @@ uint32_t snapshots_remove(struct snapshots *s, uint16_t group);
 bool snapshots_has_group(const struct snapshots *s, uint16_t group);
 
 /*
- * Call this in every turn, before the groups propose. The statistics tell how long clients wait,
+ * Call this in every turn, before the groups propose. Copies yield if the node has clients,
  * and the spool takes at most half of the disk's spare bytes. Returns true if there are outgoing
  * transfers, which may hold back proposals.
  */
-bool snapshots_flush(struct snapshots *s, const struct stats *stats, uint64_t spare_bytes);
+bool snapshots_flush(struct snapshots *s, bool has_clients, uint64_t spare_bytes);
 uint64_t snapshots_spool_bytes(const struct snapshots *s);
 /* While the disk is full, offers are refused. Transfers that take space end when it becomes so. */
 void snapshots_set_full(struct snapshots *s, bool is_full);

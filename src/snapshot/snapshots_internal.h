@@ -141,7 +141,7 @@ struct snapshots {
     struct env_timer wake; /* causes a turn soon after wake_us */
     uint64_t wake_us;
     struct spool spool;
-    struct yield yield;
+    unsigned share; /* of the time, which copies are sure of (base/yield.h) */
     bool is_stopped;
     bool is_full;
     /*
@@ -203,8 +203,8 @@ void sending_destroy(struct sending *x);
 void catch_up_tell_replica(struct sending *x);
 /* Spools and sends the backlog. It may free x. */
 void catch_up_flush(struct sending *x);
-/* Returns the bytes per second that all chunks together may have now. */
-uint64_t catch_up_chunk_rate(const struct snapshots *s);
+/* Returns the share of the time that copies need among clients. */
+unsigned catch_up_share(const struct snapshots *s);
 
 /* ---- receiving ------------------------------------------------------------------------------- */
 

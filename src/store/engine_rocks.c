@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/yield.h"
 #include "store/engine_rocks_internal.h"
 
 /* A full disk is recognised by this strerror text inside RocksDB's message. */
@@ -238,6 +239,7 @@ static rocksdb_readoptions_t *range_options(const rocksdb_snapshot_t *snapshot,
     rocksdb_readoptions_set_verify_checksums(options, 1);
     rocksdb_readoptions_set_fill_cache(options, scan->snapshot == NULL ? 1 : 0);
     rocksdb_readoptions_set_snapshot(options, snapshot);
+    rocksdb_readoptions_set_total_order_seek(options, 1);
     return options;
 }
 
@@ -349,6 +351,7 @@ static enum status rocks_read_range(struct store_engine *base,
     struct store_keys_cursor hidden = {.keys = scan->hidden};
     bool is_far = false;
     while (status == STATUS_OK && !is_far && rocksdb_iter_valid(r->all) != 0) {
+        yield_after_row(NULL, NULL);
         size_t value_size = 0;
         struct bytes key = iterator_key(r->all);
         bool is_hidden = r->bytes < scan->bytes_max && store_keys_have(&hidden, key);
@@ -427,6 +430,7 @@ static enum status rocks_write(struct store_engine *base, const struct store_bat
         if (i + ROWS_AHEAD < batch->rows->count) {
             warm_cpu_cache(&items[i + ROWS_AHEAD]);
         }
+        yield_after_row(NULL, NULL);
         if (items[i].value == NULL) {
             rocksdb_writebatch_delete(b, chars(items[i].key), items[i].key.size);
         } else {
@@ -547,6 +551,9 @@ enum status store_engine_rocks_create(const struct store_rocks_options *options,
     e->base.ops = &rocks_ops;
     rocks_options_init(e, options);
     rocks_compact_init(e);
+    if (!options->is_temporary) {
+        rocks_yield_init(e);
+    }
     e->read_memory = readoptions_create(READ_TIER_MEMORY);
     rocksdb_readoptions_set_deadline(e->read_memory, DEADLINE_PAST_US);
     e->read_all = readoptions_create(0);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "base/yield.h"
 #include "store/engine_rocks_internal.h"
 
 /* These values of BottommostLevelCompaction say whether the lowest level is rewritten, too. */
@@ -79,6 +80,7 @@ static rocksdb_compactionfilter_t *filter_create(void *engine,
 {
     struct engine_rocks *e = engine;
     (void)context;
+    yield_begin(YIELD_TIDY); /* Only the thread of a compaction asks for a filter. */
     struct blob *drops = atomic_exchange(&e->drops, NULL);
     if (drops == NULL) {
         return NULL;

@@ -89,4 +89,7 @@ MUST_CHECK char *rocks_compact_start(struct engine_rocks *e);
 void rocks_compact_deinit(struct engine_rocks *e);
 bool rocks_compact(struct store_engine *base, struct bytes drops);
 
+/* Adds the options by which writes, flushes and compactions yield to clients. */
+void rocks_yield_init(struct engine_rocks *e);
+
 #endif

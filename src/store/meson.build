@@ -6,6 +6,7 @@ store_lib = static_library(
         'engine_rocks_compact.c',
         'engine_rocks_options.c',
         'engine_rocks_orphans.c',
+        'engine_rocks_yield.c',
         'frozen.c',
         'row_cache.c',
         'store.c',

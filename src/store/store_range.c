@@ -1,6 +1,7 @@
 /* Group snapshots move whole ranges: read from a frozen state, written directly to the engine. */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/yield.h"
 #include "store/frozen.h"
 #include "store/store_internal.h"
 
@@ -79,6 +80,7 @@ static void pass_run(struct env_work *w)
 {
     struct store_visit *p = container_of(w, struct store_visit, work);
     if (p->store->has_cache) {
+        yield_begin(YIELD_COPY);
         p->status = p->run(p);
     }
 }
@@ -135,7 +137,9 @@ static void range_run(struct env_work *w)
         .to = buf_bytes(&r->to),
         .bytes_max = r->bytes_max,
     };
+    yield_begin(r->snapshot != NULL ? YIELD_COPY : YIELD_NEVER);
     r->status = store_scan_on(r->store->engine, scan, &r->from, &r->rows, &r->is_end);
+    yield_point();
 }
 
 static void range_done(struct env_work *w)
@@ -192,6 +196,7 @@ static void write_run(struct env_work *work)
 {
     struct store_write *w = container_of(work, struct store_write, work);
     struct store_batch batch = {.rows = &w->rows};
+    yield_begin(YIELD_COPY);
     w->status = w->store->engine->ops->write(w->store->engine, &batch);
 }
 

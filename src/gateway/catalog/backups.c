@@ -11,7 +11,7 @@
 #include "snapshot/cuts.h"
 
 /* The nodes get so long to shrink their write buffers. A slower one only takes longer to freeze. */
-#define READY_US SECOND_US
+#define READY_US (3u * SECOND_US)
 #define READY_PAUSE_MS 10u
 /* A chunk may have to wait for the rate limit, and for a slow disk. */
 #define CHUNK_MS 20000u

@@ -45,6 +45,7 @@ static void world_init(struct world *w, uint64_t entries_memory, unsigned rows)
         .groups = &w->group,
         .held = &w->held,
         .options.entries_memory = entries_memory,
+        .watch.env = &w->env.base,
         .watch.state = DISK_STATE_FULL, /* The log is then left alone. */
     };
 }

@@ -55,7 +55,7 @@ struct machine {
     struct replica replica;        /* what of it is in a log survives a crash */
     struct replica others[GROUPS]; /* of the groups behind GROUP */
     struct peers peers;
-    struct stats stats;
+    bool has_clients;
     uint64_t spare_bytes;
 };
 
@@ -457,7 +457,7 @@ static inline void machine_kill(struct world *w, uint32_t number, size_t keep)
 
 static inline void world_turn(struct machine *m)
 {
-    (void)snapshots_flush(m->snapshots, &m->stats, m->spare_bytes);
+    (void)snapshots_flush(m->snapshots, m->has_clients, m->spare_bytes);
     store_flush(&m->store);
 }
 
