@@ -16,7 +16,7 @@ from typing import NamedTuple
 from goals import Client
 from growth import pauses_ms
 from lib import BINARY, FOLDER, Dougong, Figures, Report, die_with_parent, joined, run_bench
-from nodes import P99_TIMES_MAX, add_size, cluster, fill, paced, wait_idle
+from nodes import P99_TIMES_MAX, cluster, fill, paced, wait_idle
 
 FILE = FOLDER / "backup"
 BACKUP_RATE_MIN = 50
@@ -123,6 +123,10 @@ def memory(options: argparse.Namespace) -> Report:
 
 def measure(options: argparse.Namespace) -> Report:
     return joined([part(options) for part in (rates, memory) if options.only in part.__name__])
+
+
+def add_size(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--mib", type=int, default=1024, help="of the data")
 
 
 if __name__ == "__main__":

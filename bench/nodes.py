@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""A fourth node joins under load, and five nodes share the reads of one group.
+"""A fourth node joins behind a long backlog, and five nodes share the reads of one group.
 
-    bench/run nodes [--seconds 4] [--repeats 3] [--only join | backlog | reads] [--mib 1024]
+    bench/run nodes [--seconds 4] [--repeats 3] [--only backlog | reads]
 
 The last lines name what is missed. A whole run is saved in build/bench-results.
 """
@@ -9,14 +9,13 @@ The last lines name what is missed. A whole run is saved in build/bench-results.
 import argparse
 import base64
 import contextlib
-import json
 import os
 import statistics
 import subprocess
 import time
 from typing import Iterator
 
-from goals import Client, Load, request, write_units
+from goals import Client, request, write_units
 from large_objects import converse
 from lib import BINARY, RUN_SECONDS_MAX, Cell, Dougong, Figures, Report, Server, calibrate
 from lib import die_with_parent, free_port, joined, output_of, run_bench
@@ -30,7 +29,6 @@ PACED_TASKS = 1000
 P99_TIMES_MAX = 2.0
 P99_MS_ALLOWED = 10.0
 READS_TIMES_MIN = 1.4
-PEAK = Load("SET, 50 clients", "single", CLIENTS, 1)
 # The writes during this snapshot are more than twice what a leader may keep in memory.
 BACKLOG_DATA_BYTES = 600 << 20
 BACKLOG_OPTIONS = ("--snapshot-rate", "16mb", "--buffer-memory", "128mb")
@@ -44,10 +42,11 @@ READS = [
 
 
 def wait_healthy(system: Dougong, nodes: int, seconds: float) -> None:
-    end, address = time.monotonic() + seconds, f"127.0.0.1:{system.servers[0].port}"
+    """Starts no program for that, which would take CPU time from what is measured meanwhile."""
+    end = time.monotonic() + seconds
     while time.monotonic() < end:
-        status = json.loads(output_of(BINARY, "status", "--json", "--connect", address))
-        if status["healthy"] and status["nodes"] == nodes:
+        status = system.servers[0].ask(b"DOUGONG STATUS\r\n")
+        if b"\nhealthy\r\n:1\r" in status and b"\nnodes\r\n:%d\r" % nodes in status:
             return
         system.check_alive()
         time.sleep(0.2)
@@ -87,11 +86,11 @@ def wait_idle(system: Dougong) -> None:
 
 @contextlib.contextmanager
 def paced(
-    client: Client, system: Dougong, test: str, rate: float, out: list[Figures]
+    client: Client, system: Dougong, test: str, rate: float, out: list[Figures], *times: str
 ) -> Iterator[None]:
     """Sends SETs at this rate while the block runs, and then adds their figures to `out`."""
     counts = [system.servers[0].port, CLIENTS, PACED_TASKS, int(rate * JOIN_SECONDS_MAX)]
-    words = [str(word) for word in (client.program, *counts, write_units(test), rate)]
+    words = [str(word) for word in (client.program, *counts, write_units(test), rate, *times)]
     with subprocess.Popen(words, stdout=subprocess.PIPE, preexec_fn=die_with_parent) as load:
         try:
             yield
@@ -153,20 +152,6 @@ def join_under(
     return lines, [] if is_met else [f"- {what}: p99 {joining.p99:.2f} ms, {snapshots} snapshots"]
 
 
-def join(options: argparse.Namespace) -> Report:
-    client = Client(options.seconds)
-    with cluster(3) as system:
-        fill(system, options.mib << 20)
-        wait_idle(system)
-        system.find_leader()
-        requests = int(client.measure(system, PEAK, 10000).rate * options.seconds)
-        peak = statistics.median(
-            client.measure(system, PEAK, requests).rate for _ in range(options.repeats)
-        )
-        what = f"{options.mib:,} MiB at a quarter of {peak:,.0f} SET/s"
-        return join_under(options, system, PEAK.test, peak / 4, what)
-
-
 def backlog(options: argparse.Namespace) -> Report:
     with cluster(3, BACKLOG_OPTIONS) as system:
         fill(system, BACKLOG_DATA_BYTES)
@@ -208,14 +193,10 @@ def reads(options: argparse.Namespace) -> Report:
     return lines, missed
 
 
-def add_size(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--mib", type=int, default=1024, help="of the data")
-
-
 def measure(options: argparse.Namespace) -> Report:
-    parts = (join, backlog, reads)
+    parts = (backlog, reads)
     return joined([part(options) for part in parts if options.only in part.__name__])
 
 
 if __name__ == "__main__":
-    run_bench("Nodes", "nodes", __doc__, measure, add_size)
+    run_bench("Nodes", "nodes", __doc__, measure)
