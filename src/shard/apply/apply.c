@@ -435,7 +435,7 @@ enum status shard_apply(void *owner, uint64_t index, struct bytes entry)
     }
     /* An entry whose rows have just been fetched must begin now, or they may be evicted again. */
     enum status status =
-        s->apply.admitted_index == index ? shard_await_room(s) : shard_await_turn(s);
+        s->apply.admitted_index == index ? shard_await_room(s) : shard_await_start(s, entry.size);
     if (status == STATUS_OK && s->progress.offset == 0) {
         s->apply.admitted_index = index;
         status = shard_prefetch_entry(s, index, entry, &trail);

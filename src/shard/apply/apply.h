@@ -90,6 +90,10 @@ bool shard_apply_is_held(const struct shard *s);
 MUST_CHECK enum status shard_await_room(struct shard *s);
 /* Works like shard_await_room, and also waits if this turn has nothing left for the shard. */
 MUST_CHECK enum status shard_await_turn(struct shard *s);
+/* Works likewise for an entry that has not begun, which at a follower may also wait for a sync. */
+MUST_CHECK enum status shard_await_start(struct shard *s, size_t entry_bytes);
+/* Ends that wait if its reason is gone. Call it at the end of each turn. */
+void shard_turn_flush(struct shard *s);
 
 /* ---- fetch.c --------------------------------------------------------------------------------- */
 

@@ -45,6 +45,7 @@ struct turn_share {
     struct shard_turn own;           /* serves a shard that has the loop to itself */
     struct list link;                /* in turn->waiting, but never after shard_stop */
     struct shard_timer resume_timer; /* Invariant: it runs while the shard is in that list. */
+    bool awaits_sync;                /* The timer runs only to limit that wait. */
 };
 
 /* Holds the changes of keys that are still to be reported (apply/changes.c). */

@@ -12,6 +12,14 @@
  * command many times slower, so the clock ends a turn too.
  */
 #define APPLY_US 6000u
+/* A shorter entry, of fewer than about 15 commands, hardly delays an acknowledgement. */
+#define LONG_ENTRY_BYTES KIB
+/* A sync that takes longer than this leaves enough time to apply meanwhile. */
+#define SYNC_WAIT_MS 2u
+/* With more entries than this to apply, a follower has no time to lose. */
+#define BACKLOG_ENTRIES 2u
+/* Busy loops answer pings late, so even nodes on one machine can seem this far apart. */
+#define NEAR_MS_MAX 4u
 
 void shard_turn_init(struct shard_turn *turn)
 {
@@ -60,6 +68,7 @@ bool shard_apply_is_held(const struct shard *s)
 static void on_resume(struct shard *s)
 {
     struct shard_turn *turn = s->turn;
+    s->turn_share->awaits_sync = false;
     if (list_is_empty(&s->turn_share->link) && !shard_apply_is_held(s)) {
         list_append(&turn->waiting, &s->turn_share->link);
     }
@@ -100,6 +109,49 @@ enum status shard_await_turn(struct shard *s)
         list_append(&turn->waiting, &s->turn_share->link);
     }
     return resume_later(s);
+}
+
+/* A far follower may answer its own writers (EARLY-5). */
+static bool is_state_awaited(const struct shard *s)
+{
+    bool has_listeners = s->changes->out != NULL || s->changes->znodes != NULL;
+    bool is_far = replica_leader_round_trip_ms(s->replica) > NEAR_MS_MAX;
+    return has_listeners || is_far || shard_follow_has_reads(s);
+}
+
+static bool sync_goes_first(const struct shard *s)
+{
+    return !replica_is_leader(s->replica) && replica_is_writing(s->replica) && !is_state_awaited(s);
+}
+
+/*
+ * A follower learns of a commit from the next append. Applying at once would delay the sync and the
+ * acknowledgement of that append, for which the leader's clients wait (STEP-6).
+ */
+enum status shard_await_start(struct shard *s, size_t entry_bytes)
+{
+    bool is_long = entry_bytes >= shard_work(s, LONG_ENTRY_BYTES);
+    if (!is_long || !sync_goes_first(s) || !shard_may_pause(s)) {
+        return shard_await_turn(s);
+    }
+    bool has_waited = s->turn->served == s;
+    uint64_t ready = replica_ready_index(s->replica);
+    if (has_waited || ready > replica_applied(s->replica) + BACKLOG_ENTRIES) {
+        return shard_await_turn(s);
+    }
+    reached("shard: a follower acknowledges before it applies");
+    s->turn_share->awaits_sync = true;
+    shard_timer_start(s, &s->turn_share->resume_timer, on_resume, SYNC_WAIT_MS);
+    return STATUS_NOT_CACHED;
+}
+
+/* The acknowledgement leaves at the end of this turn, and the timer fires right after that. */
+void shard_turn_flush(struct shard *s)
+{
+    if (s->turn_share->awaits_sync && !sync_goes_first(s)) {
+        s->turn_share->awaits_sync = false;
+        shard_timer_start(s, &s->turn_share->resume_timer, on_resume, 0);
+    }
 }
 
 void shard_turn_check(const struct shard *s)

@@ -31,6 +31,11 @@
 /* After any of these timeouts, all reads go to the leader for this long, plus those too. */
 #define FOLLOW_PAUSE_MS 500u
 
+bool shard_follow_has_reads(const struct shard *s)
+{
+    return !list_is_empty(&s->follow->asking) || !list_is_empty(&s->follow->waiting);
+}
+
 void shard_follow_refuse(struct shard *s)
 {
     shard_refuse_each(&s->follow->blocked);
@@ -58,8 +63,7 @@ static void on_time(struct shard *s)
         reached("shard: a follower is too slow for reads");
         f->resume_us = now_us + (FOLLOW_PAUSE_MS + detour_ms) * 1000;
         shard_follow_refuse(s);
-    } else if (!list_is_empty(&f->blocked) || !list_is_empty(&f->waiting) ||
-               !list_is_empty(&f->asking)) {
+    } else if (!list_is_empty(&f->blocked) || shard_follow_has_reads(s)) {
         shard_timer_start(s, &f->timer, on_time, FOLLOW_APPLY_MS);
     }
 }

@@ -668,6 +668,7 @@ void shard_end_turn(struct shard *s)
     s->reads->reply_bytes = 0;
     s->reads->work = 0;
     s->reads->spare_work = 0;
+    shard_turn_flush(s);
     if (s->options.turn == NULL) {
         shard_turn_end(s->turn);
     }

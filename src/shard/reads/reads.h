@@ -51,6 +51,8 @@ void shard_expect_scripted_pushes(struct shard *s, struct bytes outcomes, uint64
 void shard_follow_told(void *owner, uint64_t question, uint64_t index, uint64_t clock_ms);
 /* Runs the follower reads that are ready after an entry was applied or a worker finished. */
 void shard_follow_run(struct shard *s);
+/* Returns true if reads at this follower wait for their read index, or for its entry. */
+bool shard_follow_has_reads(const struct shard *s);
 /* Continues a blocked read whose worker has finished, and those behind it. They may block again. */
 void shard_follow_resume(struct shard *s, struct shard_request *r);
 /* Refuses all waiting follower reads, so that the router sends them to the leader. */

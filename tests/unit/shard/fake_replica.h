@@ -34,6 +34,7 @@ struct replica {
     uint64_t pending_bytes;
     bool is_transferring;
     bool is_congested;
+    bool is_writing;
     bool is_retired;
     bool is_newcomer;      /* The configuration of base_at lacks it. */
     uint64_t apply_to;     /* what world_apply wants applied */
@@ -167,6 +168,11 @@ uint64_t replica_last_index(const struct replica *r)
 bool replica_is_settled(const struct replica *r)
 {
     return r->is_leader && r->index_applied >= r->barrier;
+}
+
+bool replica_is_writing(const struct replica *r)
+{
+    return r->is_writing;
 }
 
 bool replica_is_leader(const struct replica *r)
