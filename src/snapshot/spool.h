@@ -1,6 +1,6 @@
 /*
  * The spool keeps blocks of bytes on the disk for as long as this process needs them, each in a
- * file DIR/spool.N. Nothing is synced, and a start removes all such files. Size and checksum of a
+ * file DIR/spool.N. A start removes all such files without reading them. Size and checksum of a
  * block stay in memory, so the files have no format that another build must know.
  *
  *   WRITING -> STORED -> READING -> LOADED or DAMAGED
