@@ -45,6 +45,8 @@
 #define TABLE_BYTES_MIN (1u * MIB)
 #define TABLE_BYTES_MAX (64u * MIB)
 #define LEVEL_BASE_TABLES 4u
+/* RocksDB would derive this from the first size of tables, and cut grown ones short. */
+#define COMPACTION_BYTES_MAX ((uint64_t)25 * TABLE_BYTES_MAX)
 /* A table starts with the size of so many memtables, and grows to keep their number near this. */
 #define TABLE_MEMTABLES 4u
 #define TABLES_USUAL 64u
@@ -134,6 +136,7 @@ static uint64_t set_steps(rocksdb_options_t *options, uint64_t room_bytes)
         return table;
     }
     rocksdb_options_set_max_background_jobs(options, BACKGROUND_JOBS + 1);
+    rocksdb_options_set_max_compaction_bytes(options, COMPACTION_BYTES_MAX);
     rocksdb_options_set_level0_file_num_compaction_trigger(options, LEVEL_0_TABLES);
     rocksdb_options_set_level0_slowdown_writes_trigger(options, LEVEL_0_TABLES_SLOW);
     rocksdb_options_set_level0_stop_writes_trigger(options, LEVEL_0_TABLES_STOP);
