@@ -1,6 +1,5 @@
 /* This file connects src/pubsub to the node. */
 #include "base/endian.h"
-#include "gateway/session/pubsub.h"
 #include "node/node_internal.h"
 
 void node_pubsub_create(struct node *node)
@@ -8,6 +7,7 @@ void node_pubsub_create(struct node *node)
     struct pubsub_options options = {
         .env = node->env,
         .channels = &node->channels,
+        .events = server_pubsub_events(),
         .node = node->cluster.identity.number,
         .node_count = node->cluster.map->node_count,
         .start_number = node->cluster.identity.start_number,
@@ -20,7 +20,7 @@ void node_pubsub_create(struct node *node)
         .event_flags = &node->settings.event_flags,
         .capacity = {&node->settings.max_clients, &node->cluster.level},
     };
-    node->pubsub = server_create_pubsub(&options);
+    node->pubsub = pubsub_create(&options);
     node->scripts.pubsub = node->pubsub;
     node->cluster.pubsub = node->pubsub;
     cluster_map_count_nodes(&node->cluster);

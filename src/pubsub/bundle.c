@@ -10,14 +10,9 @@
 #define BUNDLE_BYTES_MAX (16u * KIB)
 #define BUNDLED_MESSAGE_BYTES_MAX (2u * KIB)
 
-void pubsub_allow_bundles(struct pubsub *p, bool (*speaks_resp2)(struct subscriber *s))
-{
-    p->bundle.speaks_resp2 = speaks_resp2;
-}
-
 bool bundle_takes(const struct pubsub *p, const struct topic *t, size_t message_bytes)
 {
-    return p->bundle.speaks_resp2 != NULL && !p->is_stopped &&
+    return p->options.events->speaks_resp2 != NULL && !p->is_stopped &&
            topic_count_at(t, p->options.node) > 1 &&
            t->id.name.size + message_bytes <= BUNDLED_MESSAGE_BYTES_MAX;
 }

@@ -45,6 +45,8 @@ struct pubsub_events {
     void (*disconnect)(struct subscriber *s);
     /* pubsub_evict is about to end one of its subscriptions, and to deliver sunsubscribe. */
     void (*evicted)(struct subscriber *s);
+    /* If this is set, deliver() may get several pushes at once, in the subscriber's protocol. */
+    bool (*speaks_resp2)(struct subscriber *s);
 };
 
 struct pubsub_options {
@@ -202,5 +204,7 @@ void pubsub_set_voter(struct pubsub *p, uint32_t node, bool is_voter);
  * flushed.
  */
 void pubsub_flush(struct pubsub *p);
+/* Delivers the messages that wait only for the end of the turn (PUBSUB-12). */
+void pubsub_deliver_bundle(struct pubsub *p);
 
 #endif

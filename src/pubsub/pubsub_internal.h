@@ -4,7 +4,6 @@
 
 #include "base/omap.h"
 #include "peer/channel.h"
-#include "pubsub/bundle.h"
 #include "pubsub/pubsub.h"
 
 /* Buffers that have grown larger than this are freed after use. */
@@ -133,7 +132,6 @@ struct bundle {
     struct topic *topic; /* Invariant: it is NULL exactly if the buffers are empty. */
     struct buf resp2;
     struct buf resp3;
-    bool (*speaks_resp2)(struct subscriber *s); /* NULL unless bundles are allowed */
 };
 
 struct pubsub {

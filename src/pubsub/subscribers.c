@@ -358,7 +358,8 @@ void subscribers_give_bundle(struct pubsub *p, struct bundle *b)
         if (list_is_empty(&all->link)) {
             continue;
         }
-        struct buf *frames = b->speaks_resp2(all->subscriber) ? &b->resp2 : &b->resp3;
+        struct buf *frames =
+            p->options.events->speaks_resp2(all->subscriber) ? &b->resp2 : &b->resp3;
         if (!p->options.events->deliver(all->subscriber, frames)) {
             list_remove(&all->link);
         }

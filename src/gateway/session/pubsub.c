@@ -2,16 +2,14 @@
  * This file connects clients to src/pubsub. It keeps their commands of pub/sub in order, holds the
  * replies until the other nodes know, and puts messages into the output.
  */
-#include "gateway/session/pubsub.h"
+#include "command/pubsub.h"
 
 #include "base/assert.h"
 #include "command/admin/cluster_mode.h"
 #include "command/admin/settings.h"
-#include "command/pubsub.h"
 #include "gateway/session/failures.h"
 #include "gateway/session/internal.h"
 #include "protocol/resp_writer.h"
-#include "pubsub/bundle.h"
 
 /*
  * The cost of a message is its bytes plus its steps. A connection publishes no more once this much
@@ -242,15 +240,7 @@ const struct pubsub_events *server_pubsub_events(void)
         .deliver = on_deliver,
         .disconnect = on_gap,
         .evicted = on_evicted,
+        .speaks_resp2 = speaks_resp2,
     };
     return &events;
-}
-
-struct pubsub *server_create_pubsub(const struct pubsub_options *options)
-{
-    struct pubsub_options own = *options;
-    own.events = server_pubsub_events();
-    struct pubsub *p = pubsub_create(&own);
-    pubsub_allow_bundles(p, speaks_resp2);
-    return p;
 }

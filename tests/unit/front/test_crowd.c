@@ -2,7 +2,6 @@
 #include <malloc.h>
 #include <time.h>
 
-#include "gateway/session/pubsub.h"
 #include "server_world.h"
 
 #define DEVICES 100000u
@@ -91,7 +90,8 @@ static void start(void)
     static const uint32_t level = LEVEL_NEWEST;
     scene_start(&s);
     s.settings.max_clients = DEVICES + 1;
-    s.server.facts.pubsub = pubsub = server_create_pubsub(&(struct pubsub_options){
+    s.server.facts.pubsub = pubsub = pubsub_create(&(struct pubsub_options){
+        .events = server_pubsub_events(),
         .env = &s.below.env.base,
         .node = 1,
         .node_count = 1,

@@ -2,7 +2,6 @@
 #include "acl/acl_world.h"
 #include "base/level.h"
 #include "gateway/session/internal.h"
-#include "gateway/session/pubsub.h"
 #include "protocol/resp_writer.h"
 #include "server_world.h"
 
@@ -39,7 +38,8 @@ static void start(void)
 {
     static const uint32_t level = LEVEL_NEWEST;
     scene_start(&s);
-    pubsub = server_create_pubsub(&(struct pubsub_options){
+    pubsub = pubsub_create(&(struct pubsub_options){
+        .events = server_pubsub_events(),
         .env = &s.below.env.base,
         .node = 1,
         .node_count = 1,
