@@ -56,9 +56,9 @@ enum env_crew {
 unsigned env_crew_size(enum env_crew crew);
 
 /*
- * A job is self-contained: run() is called once on a worker thread and may use only what w owns and
- * the file calls below. Then done() runs on the loop. The caller owns the memory and keeps it alive
- * until done().
+ * A job is self-contained: run() is called once on a worker thread and may use only what w owns,
+ * env_now_us and the file calls below. Then done() runs on the loop. The caller owns the memory and
+ * keeps it alive until done().
  */
 struct env_work {
     void (*run)(struct env_work *w);

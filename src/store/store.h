@@ -51,6 +51,11 @@
 #define STORE_APPLY_MAX 16u
 /* A job reads at most this many keys. A long fetch rejoins its queue after as many. */
 #define STORE_READ_KEYS_MAX 64u
+/*
+ * A fetch of up to this many keys, such as one for riders, takes no turns with others. Otherwise
+ * each pipeline would hold its first rows while all others get theirs.
+ */
+#define STORE_SHORT_KEYS 256u
 /* A job gives its other keys back after this time, or after rows of this size. */
 #define STORE_READ_JOB_US 2000u
 #define STORE_READ_JOB_BYTES (256u * KIB)

@@ -7,12 +7,6 @@
 #include "base/mem.h"
 #include "store/store_internal.h"
 
-/*
- * A fetch of up to this many keys, such as one for riders, takes no turns with others. Otherwise
- * each pipeline would hold its first rows while all others get theirs.
- */
-#define SHORT_FETCH_KEYS 256u
-
 struct lookup {
     struct store_fetch *fetch;
     struct bytes key; /* in fetch->keys, which does not change while the fetch runs */
@@ -176,7 +170,7 @@ static struct lookup take_new(struct store_queue *q, struct store_fetch *f)
     }
     if (f->keys_taken == f->count) {
         list_remove(&f->queued);
-    } else if (f->count > SHORT_FETCH_KEYS && f->keys_taken % STORE_READ_KEYS_MAX == 0) {
+    } else if (f->count > STORE_SHORT_KEYS && f->keys_taken % STORE_READ_KEYS_MAX == 0) {
         list_remove(&f->queued);
         list_append(&q->fetches, &f->queued);
     }

@@ -13,7 +13,6 @@
 
 #define ROW_KEYS_BYTES_KEPT (64u * KIB)
 /* Riders add rows to a fetch while it stays a short one (STORE-9), and up to this many bytes. */
-#define RIDER_ROWS_MAX 256u
 #define RIDER_BYTES_MAX (1u * MIB)
 
 /* Describes a running fetch of rows that a read needs. */
@@ -289,7 +288,7 @@ static struct read_fetch *fetch_create(struct shard *s, struct shard_request *r)
 static bool add_rider_key(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
     struct prefetch *p = ctx;
-    return store_fetch_count(p->fetch) + p->count < RIDER_ROWS_MAX &&
+    return store_fetch_count(p->fetch) + p->count < STORE_SHORT_KEYS &&
            prefetch_one(p, database, key, is_written);
 }
 
