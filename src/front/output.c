@@ -16,7 +16,7 @@ struct output_block {
     struct buf bytes;
     /*
      * Unless this is NULL, the block is a prefix of it, and `bytes` has only a size and a capacity.
-     * Other outputs may append to it, up to BLOCK_BYTES_MAX, but never change it otherwise.
+     * Others may append to it, up to twice BLOCK_BYTES_MAX, but never change it otherwise.
      */
     struct shared *shared;
 };
@@ -126,8 +126,10 @@ void output_push(struct output *out, struct bytes push, struct shared **inout_la
     }
     if (out->size == 0) {
         output_clear(out);
-    } else if (last->bytes.size + push.size <= BLOCK_BYTES_MAX) {
-        if (last->shared == NULL || !extend_shared(out, last, push)) {
+    } else if (last->bytes.size < BLOCK_BYTES_MAX) {
+        /* A turn sends only a few blocks, so they must be full to keep up with the publishers. */
+        bool may_share = last->shared != NULL && push.size <= BLOCK_BYTES_MAX;
+        if (!may_share || !extend_shared(out, last, push)) {
             output_append(out, push);
         }
         return;

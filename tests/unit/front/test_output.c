@@ -127,6 +127,26 @@ TEST(equal_pushes_share_memory_and_count_in_full)
     shared_unref(latest);
 }
 
+TEST(pushes_of_any_size_leave_in_full_blocks)
+{
+    static const uint8_t text[100 * KIB];
+    for (size_t size = 11 * KIB; size <= sizeof text; size += 11 * KIB) {
+        struct output out;
+        struct shared *latest = NULL;
+        output_init(&out);
+        for (unsigned i = 0; i < 20; i++) {
+            output_push(&out, bytes_of(text, i % 2 == 0 ? 30 : size), &latest);
+        }
+        while (out.size > 0) {
+            size_t piece = output_next(&out, SIZE_MAX).size;
+            CHECK(piece >= 64 * KIB || piece == out.size);
+            output_pass(&out, piece);
+        }
+        output_clear(&out);
+        shared_unref(latest);
+    }
+}
+
 struct listener {
     struct output out;
     struct buf expected;
