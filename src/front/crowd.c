@@ -10,6 +10,7 @@
  *   time to take new ones, and each write would carry few.
  */
 #include "base/assert.h"
+#include "command/admin/settings.h"
 #include "front/connection.h"
 
 /* For each connection that a turn has flushed, it looks at so many that might become dormant. */
@@ -18,6 +19,8 @@
 #define WAVE_PAUSE_MS_MAX 10u
 /* Messages gather only within this part of the memory budget, so that nobody is evicted for it. */
 #define WAVE_BUDGET_PARTS 8u
+/* What gathers could exceed a lower limit on a subscriber's output, however fast it reads. */
+#define WAVE_SUBSCRIBER_BYTES_MIN MIB
 
 /* A ZooKeeper client pings every few seconds, and the front must watch its lease. */
 static bool may_be_dormant(const struct connection *c)
@@ -58,6 +61,7 @@ bool front_has_background(const struct front *f)
 bool front_wave_is_due(const struct front *f)
 {
     bool is_pausing = f->wave_pause.deadline.is_set &&
+                      server_settings(f->server)->subscriber_bytes >= WAVE_SUBSCRIBER_BYTES_MIN &&
                       server_memory(f->server) < front_budget(f) / WAVE_BUDGET_PARTS;
     return !list_is_empty(&f->wave) || (!list_is_empty(&f->background) && !is_pausing);
 }

@@ -213,6 +213,23 @@ TEST(messages_gather_between_two_waves_unless_memory_is_short)
     stop();
 }
 
+TEST(no_pause_drives_subscribers_over_a_low_limit)
+{
+    const unsigned last = 4 * SERVER_TURN_WRITES;
+    start();
+    add_devices(last, true);
+    s.settings.subscriber_bytes = 10 * strlen(MESSAGE);
+    for (unsigned i = 0; i < 30; i++) {
+        feed(devices, "PUBLISH all hi\r\n");
+        (void)take_turn();
+    }
+    fake_env_advance(&s.below.env, 1000);
+    rest();
+    CHECK_EQ(devices[last].got, 30 * strlen(MESSAGE));
+    fake_env_advance(&s.below.env, 1000);
+    stop();
+}
+
 TEST(replies_pass_a_storm_of_closes)
 {
     start();
