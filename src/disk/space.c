@@ -7,6 +7,7 @@
 #include "base/crc.h"
 #include "base/limits.h"
 #include "base/mem.h"
+#include "base/yield.h"
 
 #define CHUNK_BYTES (256u * KIB)
 /* One sync of a whole reserve would stall each log on the same disk. */
@@ -315,8 +316,10 @@ static void begin_look(struct disk_watch *w)
     env_work_submit(w->env, &w->work);
 }
 
+/* The node learns of a full disk only once the reserve is freed, so that must not pause. */
 static void look_run(struct env_work *work)
 {
+    yield_begin(YIELD_NEVER);
     look(container_of(work, struct disk_watch, work), true);
 }
 

@@ -1,5 +1,6 @@
 #include "base/limits.h"
 #include "base/mem.h"
+#include "base/yield.h"
 #include "disk/space.h"
 #include "fake_env.h"
 #include "harness.h"
@@ -133,6 +134,23 @@ TEST(room_to_start)
     CHECK_EQ(disk_start_bytes(64u * MIB, 256u * MIB), MIB);
     CHECK_EQ(disk_start_bytes(1, 256u * MIB), 256u * KIB);
     CHECK_EQ(disk_start_bytes(256u * KIB, 8u * MIB), 16u * KIB);
+}
+
+/* The jobs of the fake env run on this thread, and so leave it their kind. */
+TEST(the_reserve_is_freed_without_pauses)
+{
+    begin(1024u * KIB, RESERVE);
+    disk_watch_look(&watch);
+    disk_watch_start(&watch);
+    fake_env_run_all(&env);
+    fill_to(1024u * KIB - FILE_BYTES);
+    yield_set_share(YIELD_WRITE, YIELD_SHARE_MIN);
+    yield_begin(YIELD_WRITE);
+    CHECK(has_reserve() && yield_is_wanted());
+    look();
+    CHECK(!has_reserve() && !yield_is_wanted());
+    yield_reset(NULL);
+    end();
 }
 
 /* Full, then not, and neither state flutters when the file comes and goes. */
