@@ -303,13 +303,27 @@ static uint64_t keys_of(const struct take *t, uint32_t section)
     return t->groups[section % t->manifest.range_count].keys[section / t->manifest.range_count];
 }
 
+static bool pulls_singly(const struct take *t)
+{
+    return t->options.pulls_ahead == 1 || t->manifest.level < LEVEL_LINKS;
+}
+
+/* A chunk that is pulled singly costs several round trips, so it is as large as possible. */
+static uint32_t chunk_bytes(const struct take *t)
+{
+    if (t->options.chunk_bytes > 0) {
+        return t->options.chunk_bytes;
+    }
+    return pulls_singly(t) ? CUT_CHUNK_BYTES_MAX : CHUNK_BYTES;
+}
+
 static struct cut_request request_of(const struct take *t, uint32_t section)
 {
     const struct cut_summary *group = &t->groups[section % t->manifest.range_count];
     return (struct cut_request){
         .name = group->name,
         .unchanged = unchanged_up_to(t->options.base, group->slots),
-        .bytes = t->options.chunk_bytes,
+        .bytes = chunk_bytes(t),
         .database = (uint8_t)(section / t->manifest.range_count),
     };
 }
@@ -355,7 +369,7 @@ static void plan_download(struct take *t, struct buf *sections)
 /* Asks for the chunk at the current position unless that is done, and for those behind it. */
 static enum status ask(struct take *t)
 {
-    if (t->options.pulls_ahead == 1 || t->manifest.level < LEVEL_LINKS) {
+    if (pulls_singly(t)) {
         return t->owed == 0 ? send_pull(t, buf_bytes(&t->encoded)) : STATUS_OK;
     }
     struct buf sections = buf_empty(BUF_UNBOUNDED);
@@ -523,7 +537,6 @@ enum status backup_take(struct client_link *link,
     t->link = link;
     t->writer = writer;
     t->options = *options;
-    t->options.chunk_bytes = options->chunk_bytes > 0 ? options->chunk_bytes : CHUNK_BYTES;
     t->options.pulls_ahead = options->pulls_ahead > 0 ? options->pulls_ahead : PULLS_AHEAD;
     t->retry = retry_of(link, options->patience_ms);
     t->retry.connect = reconnect;

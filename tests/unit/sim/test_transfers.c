@@ -254,7 +254,7 @@ static void write_again(struct testbed_client *c)
     testbed_addf(c, "INCR counter");
 }
 
-static void back_up(struct backup_memory *file)
+static void back_up(struct backup_memory *file, uint32_t pulls_ahead)
 {
     testbed_connect(w.testbed, &w.writer, 0, SIM_PORT_CLIENT);
     testbed_await(&w.writer);
@@ -272,7 +272,8 @@ static void back_up(struct backup_memory *file)
     struct backup_writer *writer =
         backup_writer_create(&(struct backup_writer_config){.sink = &file->sink});
     begin_copy(NEWCOMER);
-    enum status s = backup_take(&w.link, writer, &(struct backup_take_options){.id = {1}});
+    struct backup_take_options options = {.id = {1}, .pulls_ahead = pulls_ahead};
+    enum status s = backup_take(&w.link, writer, &options);
     testbed_require(s == STATUS_OK, w.link.error.text);
     judge("backup", NEWCOMER);
     backup_writer_destroy(writer);
@@ -301,7 +302,7 @@ static void check(struct scene scene)
     struct backup_memory file;
     backup_memory_init(&file, "backup");
     start(scene);
-    back_up(&file);
+    back_up(&file, 0);
     stop();
     start(scene);
     restore(&file);
@@ -312,6 +313,17 @@ static void check(struct scene scene)
 TEST(one_group_between_regions)
 {
     check((struct scene){1, 70 * MS_US, 100 * SIM_MBIT, 16 * MIB, SHARE_MIN, false});
+}
+
+/* A cluster below level 21 is asked in this way. */
+TEST(a_far_tool_pulls_singly)
+{
+    struct backup_memory file;
+    backup_memory_init(&file, "backup");
+    start((struct scene){1, 70 * MS_US, 100 * SIM_MBIT, 4 * MIB, SHARE_MIN / 2, true});
+    back_up(&file, 1);
+    stop();
+    backup_memory_deinit(&file);
 }
 
 LONG_TEST(many_groups_between_regions)
