@@ -465,6 +465,7 @@ TEST(entry_waits_for_all_its_rows)
     uint64_t hash = shard_hash(w.shard);
     uint64_t fetches = w.store.stats.fetches;
     unsigned holds = w.replica.holds;
+    w.shard->fetches->ahead.commands = 0; /* Nothing is read ahead. */
     ask(&w, &a[0], "SET c 7");
     ask(&w, &a[1], "INCR a");
     ask(&w, &a[2], "DEL b none");
