@@ -292,13 +292,20 @@ static void try_first(struct session_block *b)
     submit(b, &c);
 }
 
+/* Only active sessions are released when the users are current again. */
+static void hold(struct session_block *b)
+{
+    struct session *session = b->request->session;
+    b->is_held = session->server->awaits_users = true;
+    session_activate(session);
+}
+
 static void pop_at_timeout(struct session_block *b)
 {
     struct server *s = b->request->session->server;
     if (!acl_is_current(&s->acl, env_now_us(s->env))) {
         b->state = BLOCK_ASLEEP;
-        b->is_held = s->awaits_users = true;
-        session_activate(b->request->session);
+        hold(b);
         session_wait_limit(b->request->session, router_request_timeout_ms(s->router));
     } else {
         pop(b);
@@ -480,8 +487,9 @@ static void on_noticed(struct waiter *waiter)
     struct session_block *b = container_of(waiter, struct session_block, waiter);
     struct server *s = b->request->session->server;
     b->is_held = b->state == BLOCK_ASLEEP && !acl_is_current(&s->acl, env_now_us(s->env));
-    s->awaits_users = s->awaits_users || b->is_held;
-    if (b->state == BLOCK_ASLEEP && !b->is_held) {
+    if (b->is_held) {
+        hold(b);
+    } else if (b->state == BLOCK_ASLEEP) {
         pop(b);
     }
 }

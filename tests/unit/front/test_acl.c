@@ -510,6 +510,9 @@ TEST(a_notice_waits_for_a_lease)
 {
     start_waiting();
     pass(&s, ACL_LEASE_MS);
+    list_each_safe(link, &s.server.active) {
+        session_make_dormant(session_of_active(link));
+    }
     waiter->noticed(waiter);
     settle(&s);
     CHECK_EQ(s.below.shards[GROUP_OF_A].held_count, 0u);
