@@ -11,8 +11,17 @@
 #define OUTPUT_PIECE_BYTES (256u * KIB)
 #define OUTPUT_PIECES 8u
 
+static void set_bulk(struct connection *c, bool is_bulk)
+{
+    if (c->is_bulk != is_bulk) {
+        c->is_bulk = is_bulk;
+        c->front->bulk_count = is_bulk ? c->front->bulk_count + 1 : c->front->bulk_count - 1;
+    }
+}
+
 static void count_memory(struct connection *c)
 {
+    set_bulk(c, c->session.input_bytes + c->input.size >= BULK_BYTES);
     uint64_t own = c->zk != NULL ? zk_client_memory(c->zk) : resp_parser_memory(&c->parser);
     session_count_memory(&c->session, c->input.memory + c->output.memory + c->sending_bytes + own);
     if (c->zk != NULL || c->has_charges) {
@@ -123,7 +132,7 @@ void connection_flush(struct connection *c)
 
 static bool is_ready(const struct connection *c)
 {
-    return session_is_ready(&c->session) &&
+    return session_is_ready(&c->session) && !connection_has_its_share(c) &&
            output_waiting(&c->output) + c->session.reply_bytes < LIMIT_OUTPUT_PAUSE_BYTES;
 }
 
@@ -385,6 +394,7 @@ static void destroy(struct session *session)
     }
     c->front->beyond_count -= c->is_beyond ? 1 : 0;
     connection_clear_charges(c);
+    set_bulk(c, false);
     session_deinit(session);
     resp_parser_deinit(&c->parser);
     input_clear(&c->input);

@@ -33,6 +33,7 @@ struct connection {
     uint64_t evicted_us;    /* time of eviction, if is_evicted */
     enum urgency urgency;   /* Invariant: it is not high while the session is dormant. */
     uint32_t charges[RESERVE_COUNT];
+    bool is_bulk;        /* It had BULK_BYTES of unanswered input when that was last counted. */
     bool has_charges;    /* Some of its input may be charged to a reserve. */
     bool is_in_pipeline; /* there was more input behind the last command */
     bool is_paused;      /* the socket is not read */
@@ -66,6 +67,20 @@ static inline bool connection_has_unrun_input(const struct connection *c)
 static inline uint64_t front_budget(const struct front *f)
 {
     return f->server->options.buffer_memory;
+}
+
+/* A write is in memory about ten times on its way to the disk, so few may be under way. */
+#define BULK_BUDGET_PART 64u
+#define BULK_WINDOW_BYTES_MIN (1u * MIB)
+#define BULK_BYTES (16u * KIB)
+
+/* Returns true if the connection has its share of the commands that are under way (SERVER-2). */
+static inline bool connection_has_its_share(const struct connection *c)
+{
+    const struct front *f = c->front;
+    return c->session.input_bytes >= BULK_BYTES &&
+           c->session.input_bytes * (f->bulk_count + (c->is_bulk ? 0 : 1)) >=
+               MAX(front_budget(f) / BULK_BUDGET_PART, BULK_WINDOW_BYTES_MIN);
 }
 
 /* connection.c */

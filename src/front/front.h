@@ -105,6 +105,7 @@ struct front {
     struct front_guest guest;
     struct spare_place spares[SERVER_SPARE_PLACES]; /* the oldest first */
     uint32_t spare_count;
+    uint32_t bulk_count;         /* connections with is_bulk */
     uint32_t beyond_count;       /* connections that are in a spare place, or were closed in one */
     uint64_t refused_maxclients; /* the setting at the last refusal */
     struct env_timer spare_timer;

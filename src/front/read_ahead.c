@@ -27,7 +27,8 @@ bool connection_may_read_ahead(const struct connection *c)
         return true;
     }
     /* While the node cannot keep up, reading more would only lengthen its turns. */
-    bool is_little = c->input.size < LIMIT_INPUT_AHEAD_BYTES && !session_is_queued(&c->session);
+    bool is_little = c->input.size < LIMIT_INPUT_AHEAD_BYTES && !session_is_queued(&c->session) &&
+                     !connection_has_its_share(c);
     bool is_welcome = (is_little || session_is_waiting(&c->session)) &&
                       server_memory(f->server) <= front_budget(f) / 2;
     /* A blocked client is read like an idle one, or its end would go unnoticed (WAIT-6). */

@@ -364,3 +364,43 @@ TEST(unfinished_command_above_the_budget_is_refused)
     caller_leave(&b);
     scene_stop(&s);
 }
+
+static struct connection *write_much(struct caller *a, struct scene *s)
+{
+    struct buf set = buf_empty(BUF_UNBOUNDED);
+    buf_printf(&set, "SET b %0*u\r\n", (int)BULK_BYTES - 8, 0u);
+    caller_start(a, s);
+    for (unsigned i = 0;
+         i < 2 * BULK_WINDOW_BYTES_MIN / BULK_BYTES && !last_connection(s)->is_paused;
+         i++) {
+        (void)env_conn_write(a->conn, buf_bytes(&set));
+        settle(s);
+    }
+    buf_deinit(&set);
+    return last_connection(s);
+}
+
+TEST(bulk_writers_share_a_part_of_the_budget)
+{
+    struct scene s;
+    struct caller callers[3];
+    scene_start(&s);
+    s.server.options.buffer_memory = BULK_BUDGET_PART * (uint64_t)BULK_WINDOW_BYTES_MIN;
+    s.below.shards[1].mode = FAKE_REFUSE;
+    for (unsigned i = 0; i < 2; i++) {
+        const struct connection *c = write_much(&callers[i], &s);
+        CHECK_EQ(c->session.input_bytes, BULK_WINDOW_BYTES_MIN / (i + 1));
+        CHECK(c->is_paused);
+    }
+    caller_start(&callers[2], &s);
+    say(&callers[2], "PING\r\n");
+    CHECK(strcmp(heard(&callers[2]), "+PONG\r\n") == 0);
+    for (unsigned i = 0; i < 3; i++) {
+        fake_net_reset(callers[i].conn);
+        caller_leave(&callers[i]);
+    }
+    wait_until_stuck(&s);
+    CHECK_EQ(s.front.bulk_count, 0u);
+    fake_env_forget(&s.below.env);
+    scene_stop(&s);
+}
