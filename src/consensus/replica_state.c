@@ -175,17 +175,23 @@ uint64_t replica_pinned_bytes_max(const struct replica *r)
     return r->options.pinned_bytes;
 }
 
+#define LONE_PAYLOAD_PART 16u
+
 /*
  * The engine keeps as many entries as may be in flight, whatever their size (G3), but needs only
  * their terms. So payloads beyond a byte limit are dropped, except the newest and the pinned ones.
  */
 static void drop_payloads(struct replica *r, uint64_t index, uint32_t pinned)
 {
+    struct engine_config config;
+    engine_config(r->engine, &config);
+    /* Without other members, the payloads could only spare a first one its snapshot. */
+    uint64_t most = r->options.payload_bytes / (config.count > 1 ? 1 : LONE_PAYLOAD_PART);
     uint64_t bytes = 0;
     uint64_t first = index + 1;
     while (first > r->payload_first && replica_has_entry(r, first - 1)) {
         bytes += replica_entry(r, first - 1)->size;
-        if (bytes > r->options.payload_bytes && first <= index && index + 1 - first >= pinned) {
+        if (bytes > most && first <= index && index + 1 - first >= pinned) {
             reached("consensus: payloads leave before their entries");
             break;
         }
