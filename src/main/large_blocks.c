@@ -172,9 +172,12 @@ static void *take(struct region *r, uint32_t at, uint32_t count)
     return r->base + (size_t)at * UNIT_BYTES;
 }
 
+/* The oldest region comes first, so that a new one is touched only as far as it is needed. */
 static void *alloc_shared(uint32_t count)
 {
-    for (struct region *r = shared; r != NULL; r = r->next) {
+    struct region **link = &shared;
+    for (; *link != NULL; link = &(*link)->next) {
+        struct region *r = *link;
         if (r->too_large != 0 && count >= r->too_large) {
             continue;
         }
@@ -188,8 +191,7 @@ static void *alloc_shared(uint32_t count)
     if (r == NULL) {
         return NULL;
     }
-    r->next = shared;
-    shared = r;
+    *link = r;
     return take(r, 0, count);
 }
 
