@@ -24,7 +24,7 @@
  * So many chunks are asked for in advance, which is more than a connection carries in a round trip.
  * It costs no memory: the node answers only as fast as TCP takes the replies.
  */
-#define PULLS_AHEAD 64u
+#define PULLS_AHEAD 128u
 /* The loops of a replica and of the gateway each copy a chunk in one turn, while clients wait. */
 #define CHUNK_BYTES (256u * KIB)
 /* An error shows so much of the list of lost groups. */
