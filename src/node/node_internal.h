@@ -33,8 +33,9 @@
 #define NODE_EXPIRY_SCANS_US 10000u
 /* With this many heartbeats per election timeout, a few can be late without an election. */
 #define NODE_HEARTBEATS 5u
-/* A write-back is due when the write buffer reaches this fraction of cache_memory. */
+/* A write-back is due when the write buffer reaches one of these fractions of the two options. */
 #define NODE_WRITE_BACK_PART 8u
+#define NODE_WRITE_BACK_BUFFER_PART 64u
 /*
  * Applied entries kept for followers may use this fraction of buffer_memory, but each group gets at
  * least NODE_ENTRIES_BYTES_MIN.

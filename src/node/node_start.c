@@ -147,8 +147,8 @@ static enum status open_engine(struct node *node,
 
 /*
  * Data that waits for a write-back is in memory three times: as rows, as entries and in the
- * engine's batch. So a small cache gets small write-backs, which would otherwise use more memory
- * than the cache.
+ * engine's batch. Four write-backs may gather while the engine is busy, and all of that must fit
+ * into buffer_memory.
  */
 static uint64_t write_back_bytes(const struct node_options *o)
 {
@@ -156,6 +156,9 @@ static uint64_t write_back_bytes(const struct node_options *o)
         return o->store_write_back_bytes;
     }
     uint64_t share = o->config.cache_memory / NODE_WRITE_BACK_PART;
+    if (o->config.buffer_memory > 0) {
+        share = MIN(share, o->config.buffer_memory / NODE_WRITE_BACK_BUFFER_PART);
+    }
     share = MAX(share, STORE_WRITE_BACK_BYTES_MIN);
     return MIN(share, STORE_WRITE_BACK_BYTES_DEFAULT);
 }

@@ -63,7 +63,7 @@
 /* Compactions read this much at once; block by block, a slow disk would delay write-backs. */
 #define READ_AHEAD_BYTES (2u * MIB)
 /* Each table of level 0 needs such a buffer, so it has at most this part of a memtable. */
-#define READ_AHEAD_PART 8u
+#define READ_AHEAD_PART 32u
 
 /*
  * Splits the block cache into as many separately locked parts as possible, each of at least
@@ -173,8 +173,8 @@ static uint64_t set_memtables(rocksdb_options_t *options, uint64_t cache_bytes, 
     rocksdb_options_set_max_write_buffer_number(options, MEMTABLES_MAX);
     rocksdb_options_set_memtable_prefix_bloom_size_ratio(options, MEMTABLE_FILTER_RATIO);
     rocksdb_options_set_memtable_whole_key_filtering(options, 1);
-    /* Usually one memtable takes writes while a second one is being flushed. */
-    return bytes - 2 * memtable;
+    /* Compactions read ahead about as much as a memtable holds. */
+    return MAX(bytes - (MEMTABLES_MAX + 1) * memtable, bytes / 2);
 }
 
 void rocks_options_init(struct engine_rocks *e, const struct store_rocks_options *from)

@@ -19,13 +19,17 @@ struct row_cache_entry {
     uint8_t key[];
 };
 
-/* The allocator adds about this much to each of a row's two allocations. */
-#define BLOCK_OVERHEAD_BYTES 16u
+/* The allocator has four sizes for each doubling, which are at least 16 bytes apart. */
+static uint64_t block_bytes(uint64_t size)
+{
+    uint64_t step = UINT64_C(1) << (61 - __builtin_clzll(size | 64));
+    return (size + step - 1) & ~(step - 1);
+}
 
 static uint64_t entry_bytes(const struct row_cache_entry *e)
 {
-    uint64_t value = e->value != NULL ? sizeof(struct blob) + e->value->size : 0;
-    return sizeof *e + e->hashed.key_size + value + (uint64_t)2 * BLOCK_OVERHEAD_BYTES;
+    uint64_t value = e->value != NULL ? block_bytes(sizeof(struct blob) + e->value->size) : 0;
+    return block_bytes(sizeof *e + e->hashed.key_size) + value;
 }
 
 static struct row_cache_entry *find(const struct row_cache *c, struct bytes key, uint64_t hash)

@@ -8,6 +8,8 @@
 #define RETIRE_ROWS_HURRIED 4096u
 /* In each turn, the row cache gives the engine at most this much of what that has borrowed. */
 #define SHRINK_BYTES (128u * KIB)
+/* Rows in the write buffer serve reads too, and may take this part of the cache's memory. */
+#define WRITE_BUFFER_PART 4u
 /* An operation that failed on a full disk is retried after this delay. */
 #define RETRY_US (200u * 1000u)
 
@@ -158,8 +160,9 @@ static void end_turn(struct store *s)
         bool is_hurried = s->is_write_back_wanted || s->is_sync_wanted || is_beyond(s, 2);
         retire(s, is_hurried ? RETIRE_ROWS_HURRIED : RETIRE_ROWS);
     }
-    /* Evicting all at once would stall the loop. */
     uint64_t share = s->options.cache_bytes - s->engine->borrowed_bytes;
+    share -= MIN(store_waiting_bytes(s), share / WRITE_BUFFER_PART);
+    /* Evicting all at once would stall the loop. */
     s->cache.bytes_max = MAX(share + SHRINK_BYTES, s->cache.bytes_max) - SHRINK_BYTES;
     row_cache_trim(&s->cache);
 }
