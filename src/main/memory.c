@@ -43,9 +43,6 @@ uint64_t memory_of_cache(uint32_t nodes)
  * holes. Free pages stay for a moment, ready for the next burst.
  */
 __attribute__((visibility("default"), used)) const char *malloc_conf =
-#if JEMALLOC_VERSION_MAJOR * 100 + JEMALLOC_VERSION_MINOR >= 503
-    "cache_oblivious:false," /* Each block of 16 KiB or more would get an extra page. */
-#endif
     "narenas:2,dirty_decay_ms:2000,max_background_threads:1";
 #endif
 
