@@ -391,6 +391,7 @@ void replica_receive(struct replica *r,
     }
     if (m->type == ENGINE_APPEND) {
         r->elector = m->term >= r->term ? 0 : r->elector;
+        r->append_connection = peers_link(r->peers, replica_node(m->peer))->connection;
         r->leader_commit = m->append.commit;
         struct engine_message fits = *m;
         bool is_taken = m->append.count > 0 && replica_takes_entries(r, payload_bytes(m));

@@ -263,6 +263,7 @@ struct replica {
     struct early_commit early;
     struct apply_ahead ahead;
     struct transfer transfer;
+    uint64_t append_connection; /* The last append came over this peer_link.connection. */
     uint64_t elector; /* Its vote or request began the election that is under way; else 0. */
 
     struct list deferred; /* struct deferred_message, by batch */

@@ -113,10 +113,12 @@ static void fit_timeout(struct replica *r)
     }
 }
 
+/* Bytes on a newer connection excuse nothing: the leader may have restarted as a follower. */
 static bool is_leader_congested(struct replica *r)
 {
     uint64_t leader = r->role == ENGINE_FOLLOWER ? engine_leader(r->engine) : 0;
     return leader != 0 && is_arriving(r, leader) &&
+           peers_link(r->peers, replica_node(leader))->connection == r->append_connection &&
            replica_now_ms(r) < engine_heard_ms(r->engine) + silence_ms(r, leader) + CONGESTION_MS;
 }
 

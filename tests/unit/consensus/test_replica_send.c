@@ -317,6 +317,18 @@ TEST(arriving_bytes_excuse_a_far_leader_only_for_a_while)
     world_destroy(w);
 }
 
+TEST(the_bytes_of_a_restarted_leader_delay_no_election)
+{
+    begin(70);
+    slow->peers.links[leader->number].round_trip_us = 70 * MS_US;
+    slow->peers.links[leader->number].connection++;
+    for (unsigned ms = 0; ms < 1500; ms += HEARTBEAT_MS) {
+        fake_env_advance(&slow->env, HEARTBEAT_MS);
+    }
+    CHECK_EQ(slow->replica->role, ENGINE_CANDIDATE);
+    world_destroy(w);
+}
+
 TEST(a_lag_is_the_age_of_the_first_missing_entry)
 {
     begin(0);
