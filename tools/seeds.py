@@ -202,6 +202,8 @@ PLANS = [
             "src/shard/locks/",
             "src/shard/runahead/",
             "src/shard/writes/",
+            "src/shard/apply/ahead.c",
+            "src/store/store_queues.c",
             "src/front/zookeeper/renewals.c",
             "sim/clients/backlog/",
             "sim/plans/backlog.c",

@@ -43,12 +43,13 @@
 
 /*
  * At most this many jobs are in flight (being read, or waiting for the loop to take the result) for
- * the fetches of each priority. Queued fetches hold only their keys.
+ * the fetches of each priority. Queued fetches hold only their keys. The last three share a crew,
+ * so an urgent job waits for those of the other two.
  */
 #define STORE_READS_MAX 32u
-#define STORE_AHEAD_MAX 16u
+#define STORE_AHEAD_MAX 8u
 #define STORE_URGENT_MAX 8u
-#define STORE_APPLY_MAX 16u
+#define STORE_APPLY_MAX 8u
 /* A job reads at most this many keys. A long fetch rejoins its queue after as many. */
 #define STORE_READ_KEYS_MAX 64u
 /*

@@ -83,7 +83,7 @@ void runahead_start_task(struct runahead *a, struct bytes command, struct shared
         .command = command,
         .memory = memory,
         .view = &a->rows,
-        .priority = STORE_PRIORITY_APPLY,
+        .priority = STORE_PRIORITY_URGENT, /* Apply may be waiting for thousands of rows. */
         .run = run_task,
         .wake = wake_task,
         .owner = a,
