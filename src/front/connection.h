@@ -72,15 +72,20 @@ static inline uint64_t front_budget(const struct front *f)
 /* A write is in memory about ten times on its way to the disk, so few may be under way. */
 #define BULK_BUDGET_PART 64u
 #define BULK_WINDOW_BYTES_MIN (1u * MIB)
+/* A long link is full only with more under way. This keeps one of a gigabit busy. */
+#define BULK_WINDOW_BYTES_PER_TRIP_MS (256u * KIB)
 #define BULK_BYTES (16u * KIB)
 
 /* Returns true if the connection has its share of the commands that are under way (SERVER-2). */
 static inline bool connection_has_its_share(const struct connection *c)
 {
     const struct front *f = c->front;
-    return c->session.input_bytes >= BULK_BYTES &&
-           c->session.input_bytes * (f->bulk_count + (c->is_bulk ? 0 : 1)) >=
-               MAX(front_budget(f) / BULK_BUDGET_PART, BULK_WINDOW_BYTES_MIN);
+    if (c->session.input_bytes < BULK_BYTES) {
+        return false;
+    }
+    uint64_t window = MAX(front_budget(f) / BULK_BUDGET_PART, BULK_WINDOW_BYTES_MIN);
+    window = MAX(window, (uint64_t)BULK_WINDOW_BYTES_PER_TRIP_MS * f->server->env->round_trip_ms);
+    return c->session.input_bytes * (f->bulk_count + (c->is_bulk ? 0 : 1)) >= window;
 }
 
 /* connection.c */

@@ -391,6 +391,9 @@ TEST(bulk_writers_share_a_part_of_the_budget)
         const struct connection *c = write_much(&callers[i], &s);
         CHECK_EQ(c->session.input_bytes, BULK_WINDOW_BYTES_MIN / (i + 1));
         CHECK(c->is_paused);
+        s.server.env->round_trip_ms = 70;
+        CHECK(!connection_has_its_share(c));
+        s.server.env->round_trip_ms = 0;
     }
     caller_start(&callers[2], &s);
     say(&callers[2], "PING\r\n");
