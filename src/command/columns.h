@@ -28,6 +28,7 @@ enum command_preparation {
     PREPARE_PULL,
     PREPARE_RECORDS,
     PREPARE_LOAD,
+    PREPARE_STANDBY,
     PREPARE_DRAIN,
     PREPARE_REMOVE,
     PREPARE_SPLIT,
@@ -60,6 +61,7 @@ enum command_audit {
     AUDIT_RESET,   /* if its last argument is RESET */
     AUDIT_RECORDS, /* unless it is about the catalog's state or scripts */
     AUDIT_IMPORT,  /* unless the step of the import carries znodes */
+    AUDIT_SERVE,   /* only if its last argument is SERVE */
 };
 
 /* This says what becomes of a command while the node cannot confirm its users (ACL-7). */

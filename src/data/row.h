@@ -39,9 +39,11 @@ enum row_kind {
 #define DATABASE_MARKS LIMIT_DATABASES /* the tokens that FENCEMIN has seen, by key */
 /* Here a lock's name has the tokens of its holders. The lock table supplies them; no row does. */
 #define DATABASE_HOLDERS (DATABASE_MARKS + 1u)
+/* No delta flushes that one, so a standby keeps the pages with a delta's changes there. */
+#define DATABASE_STAGED DATABASE_HOLDERS
 #define DATABASE_ZNODES (DATABASE_HOLDERS + 1u) /* ZooKeeper's tree, all in slot 0 */
 #define DATABASE_COUNT (LIMIT_DATABASES + 3u)
-/* The databases with rows lie below this number. DATABASE_HOLDERS counts as an empty one. */
+/* The databases with keys lie below this number. DATABASE_HOLDERS counts as an empty one. */
 #define DATABASES_STORED DATABASE_COUNT
 
 static inline bool database_has_rows(uint32_t database)

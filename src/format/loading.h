@@ -13,6 +13,12 @@
  * A *flush*, the load of the id LOAD_ID_FLUSH, goes the same way. But groups close for it whatever
  * they hold, so its abort empties the cluster (LOAD-13).
  *
+ * A load that *takes deltas* goes from moment to moment of another cluster while it is LOADING.
+ * Once it serves reads, it is a *standby*. Each attempt at a delta has these stages (STANDBY-2):
+ *
+ *   the metadata group   STAGING ─► HOLDING ─────────────────────────► IDLE
+ *   the others           STAGING ─► DRAINING ─► HOLDING ─► APPLYING ─► IDLE
+ *
  * The bytes are in docs/internals/disk-format.md.
  */
 #ifndef FORMAT_LOADING_H
@@ -34,6 +40,11 @@
 #define LOAD_ID_AWAITED "awaiting-restore"
 #define LOAD_ID_FLUSH "flushing-for-a-load"
 #define LOAD_HAS_ENDED "ERR the load of this connection has ended"
+#define LOAD_MOMENT_BYTES_MAX 64u
+#define LOAD_FLUSHES_ALL (((1u << DATABASES_STORED) - 1) & ~(1u << DATABASE_HOLDERS))
+#define LOAD_DELTA_DROPPED "TRYAGAIN this delta has been dropped; begin it again"
+/* Some clients know this error by its whole text. */
+#define LOAD_READ_ONLY "READONLY You can't write against a read only replica."
 
 /* These numbers are stored, so only append to them. */
 enum loading_phase {
@@ -49,6 +60,36 @@ enum loading_phase {
     LOAD_PHASE_END
 };
 
+/* These numbers are stored, so only append to them. */
+enum delta_stage {
+    DELTA_IDLE = 0,     /* The attempt has been applied or dropped. */
+    DELTA_STAGING = 1,  /* Its records are checked and put aside. */
+    DELTA_DRAINING = 2, /* It is decided, and the group waits for its open votes. */
+    DELTA_HOLDING = 3,  /* Reads wait. */
+    DELTA_APPLYING = 4, /* All groups have held their reads, so the rows may change. */
+    DELTA_STAGE_END
+};
+
+/* This is a state of the source. Only the tool knows what its name means. */
+struct loading_moment {
+    uint64_t time_ms;
+    uint8_t size;
+    uint8_t name[LOAD_MOMENT_BYTES_MAX];
+};
+
+struct loading_delta {
+    uint64_t attempt; /* It rises with each that is begun, and is 0 during the full backup. */
+    uint64_t decided; /* the last attempt that was decided */
+    struct loading_moment moment; /* to which that has led */
+    /* These four take effect if the present attempt is decided. */
+    struct loading_moment next;
+    uint64_t floor;
+    uint32_t flushed; /* bit mask of the databases that are emptied first */
+    bool will_serve;
+    bool serves;
+    enum delta_stage stage;
+};
+
 /* A gateway sends this to bring a group into the phase, and the group keeps it. */
 struct loading_order {
     uint64_t floor;   /* The operation counter is raised to this as the group closes. */
@@ -59,6 +100,18 @@ struct loading_order {
     bool is_awaited; /* An abort does not let clients in. */
     uint8_t id_size;
     uint8_t id[LOAD_ID_BYTES_MAX];
+    bool takes_deltas;
+    struct loading_delta delta;
+};
+
+/* The changes of a delta wait in the pages of an extent in DATABASE_STAGED. */
+struct loading_staged {
+    struct extent changes;
+    uint32_t first;  /* The pages before this one are applied and gone. */
+    uint32_t offset; /* So much of that one is applied. */
+    /* While the last key lacks pages, this is its extent up to the last that has come. */
+    struct extent open;
+    uint32_t taken; /* how many of them have come */
 };
 
 /* This says how far the records have come. It is all zeros while the group is open. */
@@ -73,6 +126,7 @@ struct loading_progress {
     /* No key leads to these pages, so they count as garbage. */
     struct extent pages;  /* those that the last key has so far, in its database */
     struct extent pieces; /* the start of a large record, in database 0 */
+    struct loading_staged staged;
 };
 
 struct loading_state {
@@ -80,6 +134,8 @@ struct loading_state {
     struct loading_progress progress;
     uint64_t locks_from_ms; /* No named lock is granted before the leader's clock shows this. */
     bool has_writes;        /* An ordinary write has run in the phase LOADING or ENDED. */
+    bool has_gap;           /* The group may have lost a delta in a recovery. */
+    uint64_t copied_to;     /* see view_local.copied_to */
 };
 
 /* A group answers this to LOADSTEP and LOADLOOK. */
@@ -108,6 +164,7 @@ struct loading_fill {
     uint64_t first;    /* the offset of the bytes; none between the two are for this group */
     struct bytes open; /* the record of the object whose pages go on, or nothing */
     bool is_piece;     /* The bytes are part of one record, and not its end. */
+    uint64_t attempt;  /* of the delta that they belong to, or 0 */
 };
 
 #define LOAD_PLACE_BITS 46u
@@ -144,10 +201,37 @@ static inline bool loading_owns_tree(const struct loading_state *s)
     return loading_is_closed(s) && loading_is_restore(&s->order);
 }
 
+static inline bool loading_takes_deltas(const struct loading_state *s)
+{
+    return loading_is_closed(s) && s->order.takes_deltas;
+}
+
+static inline bool loading_is_standby(const struct loading_state *s)
+{
+    return s->order.delta.serves &&
+           (s->order.phase == LOAD_LOADING || s->order.phase == LOAD_ENDING);
+}
+
+static inline bool loading_has_decided_delta(const struct loading_state *s)
+{
+    return s->order.delta.stage > DELTA_STAGING;
+}
+
+/* LOAD-5 holds until clients read. */
+static inline bool loading_keeps_expired(const struct loading_state *s)
+{
+    return loading_is_closed(s) && !s->order.delta.serves;
+}
+
+static inline struct bytes loading_moment_name(const struct loading_moment *m)
+{
+    return bytes_of(m->name, m->size);
+}
+
 /* Returns true if the cluster goes on from this phase by itself. */
 static inline bool loading_is_unsettled(const struct loading_state *s)
 {
-    return loading_is_closed(s) && s->order.phase != LOAD_LOADING;
+    return loading_is_closed(s) && (s->order.phase != LOAD_LOADING || loading_has_decided_delta(s));
 }
 
 static inline bool loading_is_inside_object(const struct loading_state *s)
@@ -165,6 +249,16 @@ static inline uint16_t loading_pass(const struct loading_state *s)
         return 0;
     }
     return (uint16_t)(2 * (s->order.number % INT16_MAX) + (s->order.phase == LOAD_LOADING ? 1 : 2));
+}
+
+/* Whoever finishes a phase or a delta writes with this, and loses it when another has done so. */
+static inline uint16_t loading_settler_pass(const struct loading_state *s)
+{
+    if (!loading_has_decided_delta(s)) {
+        return loading_pass(s);
+    }
+    uint64_t other = s->order.number + 1 + s->order.delta.attempt % (INT16_MAX - 1);
+    return (uint16_t)(2 * (other % INT16_MAX) + 2);
 }
 
 static inline uint64_t loading_lock_delay_ms(const struct loading_state *s, uint64_t now_ms)

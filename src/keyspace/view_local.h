@@ -54,6 +54,12 @@ struct view_local {
 
     uint64_t *operations; /* the group's operation counter; NULL in a view for reads */
     uint64_t rewrites;    /* how often an object has changed without getting a new version */
+    /*
+     * Objects up to this version have come to a standby, which has left no chore to sweep them. It
+     * is VERSION_UNKNOWN until the promotion: the view then only hides what has expired
+     * (STANDBY-5).
+     */
+    const uint64_t *copied_to;
     /* This optional callback runs right before a page is written or deleted. */
     void (*page_changes)(void *owner, const struct page_name *name, struct bytes row_key);
     uint64_t pages_put; /* by the current command */
@@ -166,6 +172,10 @@ void view_local_take_fetched(struct view_local *v, struct store_fetch *fetch);
 struct blob *view_local_large(const struct view_local *v, struct bytes bytes);
 /* Works like view_put, without the lookup, for a key that is known to have no row. */
 void view_local_create(struct view_local *v, struct bytes key, const struct object *object);
+/* Replaces the cached or kept row of a key whatever its expiry. Without an object it deletes it. */
+void view_local_replace(struct view_local *v, struct bytes key, const struct object *object);
+/* Drops all pages of DATABASE_STAGED, in constant time. */
+void view_local_drop_staged(struct view_local *v);
 /* Works like view_get, but changes nothing, and also finds an expired key. */
 MUST_CHECK enum status view_local_find(struct view_local *v,
                                        struct bytes key,

@@ -338,6 +338,8 @@ uint64_t node_limit_share(const struct node *node);
 /* node_loading.c */
 /* Returns the id of the load that keeps a replica of this node closed, or nothing. */
 struct bytes node_loading(const struct node *node);
+/* Returns true while the cluster is a standby, with the source's time of its moment. */
+bool node_standby(const struct node *node, uint64_t *out_moment_ms);
 void node_loading_flush(struct node *node);
 
 /* node_notify.c */

@@ -7,7 +7,7 @@ struct bytes node_loading(const struct node *node)
 {
     group_set_each(g, &node->held) {
         const struct loading_state *load = shard_loading_state(node->groups[g].shard);
-        if (loading_is_closed(load)) {
+        if (loading_is_closed(load) && !loading_is_standby(load)) {
             return loading_id(&load->order);
         }
         if (loading_awaits(load)) {
@@ -15,6 +15,20 @@ struct bytes node_loading(const struct node *node)
         }
     }
     return bytes_of_text("");
+}
+
+bool node_standby(const struct node *node, uint64_t *out_moment_ms)
+{
+    const struct loading_delta *latest = NULL;
+    group_set_each(g, &node->held) {
+        const struct loading_state *load = shard_loading_state(node->groups[g].shard);
+        if (loading_is_standby(load) &&
+            (latest == NULL || load->order.delta.decided > latest->decided)) {
+            latest = &load->order.delta;
+            *out_moment_ms = latest->moment.time_ms;
+        }
+    }
+    return latest != NULL;
 }
 
 /* With this, the option costs a later start nothing, even while other groups are down. */

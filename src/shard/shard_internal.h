@@ -73,6 +73,7 @@ struct shard {
     uint32_t early_reads;     /* submitted reads still to prefetch for */
     uint32_t timed_databases; /* Writing an expiry sets a bit, and eviction's sweep clears it. */
     uint64_t script_ticket;   /* of the script that has arrived last */
+    uint64_t delta_proposal;  /* the last that applies staged changes */
 
     struct list tasks;          /* struct task */
     struct shard_timer *timers; /* all that have ever been started */
@@ -161,7 +162,7 @@ static inline struct bytes shard_row_key(struct shard *s, uint8_t database, stru
  */
 static inline uint64_t shard_expired_ms(const struct shard *s, uint64_t now_ms)
 {
-    return loading_is_closed(&s->state.load) ? 0 : now_ms;
+    return loading_keeps_expired(&s->state.load) ? 0 : now_ms;
 }
 
 /* Most clusters never load, and their commands need no further look. */
@@ -203,7 +204,7 @@ static inline struct command_call shard_call(struct shard *s,
         .now_ms = s->state.time_ms,
         .level = s->state.level,
         .lookups = &s->lookups,
-        .keeps_expired = loading_is_closed(&s->state.load),
+        .keeps_expired = loading_keeps_expired(&s->state.load),
     };
 }
 

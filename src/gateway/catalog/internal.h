@@ -309,6 +309,9 @@ void catalog_function_flush(struct catalog_routine *routine);
 void catalog_function_load(struct catalog_routine *routine);
 void catalog_function_restore(struct catalog_routine *routine);
 void catalog_restore_libraries(struct catalog_routine *routine);
+/* These check the libraries of a delta, and replace all with them. Empty bytes stand for none. */
+MUST_CHECK bool routine_check_libraries(struct catalog_routine *routine, struct bytes stored);
+MUST_CHECK bool routine_replace_libraries(struct catalog_routine *routine, struct bytes stored);
 
 /* revocation.c */
 void catalog_refresher_init(struct catalog *c);
@@ -374,6 +377,9 @@ MUST_CHECK bool routine_read_facts(struct catalog_routine *routine,
                                    uint32_t group,
                                    struct loading_facts *out_facts);
 void catalog_stage_users(struct catalog_routine *routine);
+
+/* standby.c */
+void catalog_standby(struct catalog_routine *routine);
 
 /* limit.c */
 void catalog_set_limit(struct catalog_routine *routine);

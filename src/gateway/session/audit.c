@@ -23,6 +23,8 @@ static bool is_administrative(const struct txn_command *c)
         return false;
     case AUDIT_RESET:
         return bytes_equal_nocase(c->args[c->arg_count - 1], "reset");
+    case AUDIT_SERVE:
+        return bytes_equal_nocase(c->args[c->arg_count - 1], "serve");
     case AUDIT_RECORDS: /* A backup may have many scripts, and SCRIPT LOAD gets no line either. */
         return !bytes_equal_nocase(c->args[2], "state") &&
                !bytes_equal_nocase(c->args[2], "scripts") &&
