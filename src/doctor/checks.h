@@ -93,6 +93,10 @@ check_fn check_hot_key, check_cross_group, check_old_transaction, check_idle_cor
 check_fn check_leader_misplaced, check_vote_kept;
 /* lockout.c */
 check_fn check_lockout;
+/* checks_deltas.c */
+check_fn check_delta_old, check_standby, check_standby_behind;
+/* Appends a sentence with the age of the last delta, if deltas are expected. */
+void summarize_deltas(const struct checkup *c, struct buf *out);
 /* checks_limit.c */
 check_fn check_limit_reached, check_limit_beyond_disk, check_disk_eviction;
 

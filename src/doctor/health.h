@@ -86,7 +86,11 @@ enum health_figure {
     HEALTH_SUBSCRIBER_BYTES,
     HEALTH_PORTS, /* a bit for each enum endpoint and enum health_port that it listens for */
     HEALTH_SENTINEL_MAXCLIENTS,
-    HEALTH_ZK_LOCKOUT, /* enum lockout */
+    HEALTH_ZK_LOCKOUT,     /* enum lockout */
+    HEALTH_DELTA_EVERY_MS, /* 0 unless it knows that deltas are expected */
+    HEALTH_DELTA_AGE_MS,
+    HEALTH_IS_STANDBY,
+    HEALTH_STANDBY_AGE_MS,
     HEALTH_FIGURE_COUNT
 };
 

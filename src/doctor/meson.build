@@ -4,6 +4,7 @@ doctor_lib = static_library(
         'checks_blocking.c',
         'checks_clients.c',
         'checks_cluster.c',
+        'checks_deltas.c',
         'checks_limit.c',
         'checks_links.c',
         'checks_load.c',

@@ -69,6 +69,7 @@ static void summarize(const struct diagnosis *d, struct buf *out)
                    " The data takes %" PRIu64 " %% of maxmemory.",
                    100 * own->figures[HEALTH_LIMIT_USED_BYTES] / own->figures[HEALTH_LIMIT_BYTES]);
     }
+    summarize_deltas(c, out);
 }
 
 /* ---- the reply ------------------------------------------------------------------------------- */

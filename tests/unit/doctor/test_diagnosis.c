@@ -491,3 +491,27 @@ TEST(ports_that_are_missing_or_lead_astray)
     FINDS("0", .cluster_endpoint = "gate:1");
     FINDS("1 address-unusable", .cluster_endpoint = "gate:1", .more_nodes = 1);
 }
+
+TEST(a_delta_is_overdue_after_five_minutes_and_ten_intervals)
+{
+    FINDS("0", FIGURES([HEALTH_DELTA_AGE_MS] = FORTNIGHT_MS));
+    FINDS("0", FIGURES([HEALTH_DELTA_EVERY_MS] = 1, [HEALTH_DELTA_AGE_MS] = 300000));
+    FINDS("1 delta-old", FIGURES([HEALTH_DELTA_EVERY_MS] = 1, [HEALTH_DELTA_AGE_MS] = 300001));
+    FINDS("0", FIGURES([HEALTH_DELTA_EVERY_MS] = 60000, [HEALTH_DELTA_AGE_MS] = 600000));
+    FINDS("1 delta-old",
+          FIGURES([HEALTH_DELTA_EVERY_MS] = 60000, [HEALTH_DELTA_AGE_MS] = 600001),
+          .what = "600 s");
+    /* One replica that lags does not make the delta old. */
+    FINDS("0",
+          FIGURES([HEALTH_DELTA_EVERY_MS] = 1),
+          .figure = HEALTH_DELTA_AGE_MS,
+          .value = FORTNIGHT_MS);
+}
+
+TEST(a_standby_is_behind_after_five_minutes)
+{
+    FINDS("0 standby",
+          FIGURES([HEALTH_IS_STANDBY] = 1, [HEALTH_STANDBY_AGE_MS] = 300000),
+          .what = "300 s old");
+    FINDS("1 standby-behind", FIGURES([HEALTH_IS_STANDBY] = 1, [HEALTH_STANDBY_AGE_MS] = 300001));
+}
