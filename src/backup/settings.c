@@ -35,6 +35,14 @@ struct backup_settings_text backup_settings_text(const struct backup_settings *s
                    evict_policy_name(settings->limit.policy));
         database_list_append(&words, settings->limit.databases);
     }
+    if (evict_settings_have_history(&settings->limit)) {
+        buf_printf(&words,
+                   " history-time %" PRIu64 "ms history-size %" PRIu64
+                   " history-value-bytes %" PRIu64,
+                   settings->limit.history.time_ms,
+                   evict_settings_get(&settings->limit, EVICT_FIELD_HISTORY_BYTES),
+                   settings->limit.history.value_bytes);
+    }
     if (settings->event_flags != 0) {
         buf_printf(&words, "%snotify-keyspace-events ", words.size > 0 ? " " : "");
         event_flags_append(&words, settings->event_flags);

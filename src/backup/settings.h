@@ -16,7 +16,7 @@ MUST_CHECK enum status backup_settings_store(struct client_link *link,
 MUST_CHECK enum status backup_settings_check_room(struct client_link *link, uint64_t bytes);
 
 struct backup_settings_text {
-    char text[256];
+    char text[384];
 };
 
 /* Returns them as the arguments of CONFIG SET, which may be none. */

@@ -108,7 +108,9 @@ enum level {
     LEVEL_SUBTREES = 23,      /* A subtree can be imported into a tree that is in use. */
     LEVEL_ENSEMBLE = 23,      /* Nodes tell each other what the four-letter words show. */
     LEVEL_RECYCLING = 23,     /* A segment of the log may take the file of a released one. */
-    LEVEL_NEWEST = LEVEL_LEASE_PRIORITY,
+    /* Groups may keep a history of their changes, for the change feed, deltas and standbys. */
+    LEVEL_HISTORY = 24,
+    LEVEL_NEWEST = LEVEL_HISTORY,
 };
 
 #endif

@@ -370,6 +370,13 @@
 /* Limits the prefixes of all clients of a node. Each changed key is compared with all of them. */
 #define LIMIT_PREFIXES 16384u
 
+/* ---- The history of changes ------------------------------------------------------------------ */
+
+/* Limits `history-time`. */
+#define LIMIT_HISTORY_MS 2592000000u
+/* Limits `history-value-bytes`. A longer string may have pages, whose contents no history keeps. */
+#define LIMIT_HISTORY_VALUE_BYTES (16u * KIB)
+
 /* ---- ZooKeeper ------------------------------------------------------------------------------- */
 
 /*

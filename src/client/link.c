@@ -5,7 +5,7 @@
 
 #include "base/assert.h"
 
-#define ARGS_MAX 11u
+#define ARGS_MAX 17u
 #define WORDS_BYTES_MAX 128u
 
 enum status client_refuse_reply(struct client_link *l)

@@ -19,6 +19,7 @@ enum internal_argument {
     ARGUMENT_LOAD,       /* struct loading_order */
     ARGUMENT_LIMIT,      /* struct evict_settings */
     ARGUMENT_ZNODES,     /* struct zk_order */
+    ARGUMENT_HISTORY,    /* struct history_request */
     ARGUMENT_EMPTY,      /* A gateway sends it only with a read. */
     /* Only a leader proposes the rest. */
     ARGUMENT_OUTCOMES, /* a sequence of struct script_outcome */
@@ -28,6 +29,7 @@ enum internal_argument {
     ARGUMENT_SPLIT,
     ARGUMENT_RECOVERY,
     ARGUMENT_VICTIMS,
+    ARGUMENT_TRIM,
 };
 
 enum internal_trait {

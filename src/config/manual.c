@@ -41,6 +41,7 @@ static const char *const topics[OPTION_TOPIC_COUNT] = {
     [OPTION_TOPIC_TIMEOUTS] = "Timeouts",
     [OPTION_TOPIC_RESOURCES] = "Threads, memory and disk",
     [OPTION_TOPIC_EVICTION] = "Eviction",
+    [OPTION_TOPIC_HISTORY] = "The history of changes",
     [OPTION_TOPIC_ACCESS] = "Passwords and access",
     [OPTION_TOPIC_TLS] = "TLS",
     [OPTION_TOPIC_MONITORING] = "Logs and the HTTP port",

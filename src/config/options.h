@@ -91,6 +91,9 @@ struct options {
     uint64_t maxmemory_binary; /* the same text in powers of 1024, which differs only in a file */
     const char *maxmemory_policy;
     const char *maxmemory_databases;
+    uint64_t history_size;
+    uint64_t history_value_bytes;
+    uint32_t history_ms;
     const char *copies; /* the text of node.copies, or NULL */
     uint32_t port;      /* --port as given, or OPTIONS_PORT_NOT_GIVEN; it is applied to `listen` */
     uint32_t tls_port;  /* 0 for none */

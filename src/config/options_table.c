@@ -274,6 +274,19 @@ const struct option options_server_table[] = {
      .fallback = "all",
      .topic = OPTION_TOPIC_EVICTION,
      .help = "the databases whose keys may be evicted, such as 0-3,7"},
+    {"--history-time", "TIME", OPTION_DURATION, offsetof(struct options, history_ms),
+     .max = LIMIT_HISTORY_MS, .fallback = "0", .topic = OPTION_TOPIC_HISTORY,
+     .help = "how long changes are kept for the change feed and for deltas; 0 for no history.\n"
+             "Like the other two, it changes the cluster's setting when it differs from this\n"
+             "node's last start"},
+    {"--history-size", "SIZE", OPTION_BYTES, offsetof(struct options, history_size),
+     .min = KIB, .fallback = "1gb", .topic = OPTION_TOPIC_HISTORY,
+     .help = "limit for one copy of the history, which the groups share by their slots. A change\n"
+             "takes 11 bytes and its key. It does not count towards --maxmemory"},
+    {"--history-value-bytes", "SIZE", OPTION_BYTES, offsetof(struct options, history_value_bytes),
+     .may_be_zero = true, .max = LIMIT_HISTORY_VALUE_BYTES, .fallback = "0",
+     .topic = OPTION_TOPIC_HISTORY,
+     .help = "the change feed has the values of strings up to this size; 0 for none"},
     {"--log-size", "SIZE", OPTION_BYTES, offsetof(struct options, log_size),
      .fallback = "256mb",
      .topic = OPTION_TOPIC_RESOURCES,

@@ -94,7 +94,11 @@ static enum status set_bytes(const struct assignment *a, uint64_t *out_field)
                             a->option->min);
     }
     if (a->option->max != 0 && bytes > a->option->max) {
-        return refuse_value(a, "must be %" PRIu32 "mb or less", a->option->max / MIB);
+        bool is_small = a->option->max < MIB;
+        return refuse_value(a,
+                            "must be %" PRIu32 "%s or less",
+                            a->option->max / (is_small ? KIB : MIB),
+                            is_small ? "kb" : "mb");
     }
     *out_field = bytes;
     return STATUS_OK;

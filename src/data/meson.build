@@ -2,6 +2,7 @@ data_lib = static_library(
     'room_data',
     files(
         'extent.c',
+        'history.c',
         'master_scans.c',
         'pattern_slot.c',
         'row.c',

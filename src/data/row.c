@@ -208,6 +208,16 @@ void row_key_append_chore(struct buf *out, const struct keyspace *space, uint64_
     put_u64_be(encoder_append(out, sizeof number).at, number);
 }
 
+void row_key_append_history(struct buf *out, const struct keyspace *space, uint64_t number)
+{
+    struct keyspace own = {
+        .group = space->borrower != 0 ? space->borrower : space->group,
+        .generation = space->borrower != 0 ? GENERATION_BIRTH : space->generation,
+    };
+    row_key_append_space(out, &own, ROW_KIND_HISTORY);
+    put_u64_be(encoder_append(out, sizeof number).at, number);
+}
+
 /* ---- the expiry index ------------------------------------------------------------------------ */
 
 size_t row_key_band_bytes(unsigned band)

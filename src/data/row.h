@@ -25,10 +25,11 @@ enum row_kind {
     ROW_KIND_DELETIONS = 'f',      /* when keys were deleted, many per row */
     ROW_KIND_GROUP = 'g',          /* a single row: applied position, clocks, counters */
     /* All other kinds sort after the head rows. */
-    ROW_KIND_OBJECT = 'o', /* one per client key: its metadata and value */
-    ROW_KIND_PAGE = 'p',   /* one per page of a large object */
-    ROW_KIND_CHORE = 'q',  /* one per extent that is to be removed or moved */
-    ROW_KIND_EXPIRY = 't', /* one per client key with an expiry; the value is empty */
+    ROW_KIND_OBJECT = 'o',  /* one per client key: its metadata and value */
+    ROW_KIND_PAGE = 'p',    /* one per page of a large object */
+    ROW_KIND_CHORE = 'q',   /* one per extent that is to be removed or moved */
+    ROW_KIND_EXPIRY = 't',  /* one per client key with an expiry; the value is empty */
+    ROW_KIND_HISTORY = 'u', /* a piece of the group's history (data/history.h) */
 };
 
 /* Every row key starts with group and generation. The rest is the same on all replicas. */
@@ -60,7 +61,7 @@ struct keyspace {
     uint32_t generation; /* local to this node; changes when a snapshot is installed */
     uint8_t database;
     uint32_t epoch; /* flush epoch: how often the database has been flushed */
-    /* If not 0, this group has the rows on loan (SPLIT-3). Its chores lie under its own number. */
+    /* If not 0, this group has the rows on loan (SPLIT-3), apart from chores and history. */
     uint16_t borrower;
     struct slot_range bounds; /* Unless it is empty, other slots may be those of other groups. */
 };
@@ -101,6 +102,9 @@ void row_key_append_page(struct buf *out,
                          const struct keyspace *space,
                          const struct page_name *name);
 void row_key_append_chore(struct buf *out, const struct keyspace *space, uint64_t number);
+/* The history belongs to no database, so that of the keyspace does not matter. */
+#define ROW_KEY_HISTORY_BYTES 20u
+void row_key_append_history(struct buf *out, const struct keyspace *space, uint64_t number);
 
 #define ROW_KEY_EXPIRY_PREFIX_BYTES 27u
 /* The longest row key is an expiry index key in which every byte of the client's key is escaped. */

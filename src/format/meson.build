@@ -4,6 +4,7 @@ format_lib = static_library(
         'backup_record.c',
         'cut_message.c',
         'entry.c',
+        'history_message.c',
         'loading.c',
         'script_message.c',
         'state_row.c',

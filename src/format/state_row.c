@@ -265,6 +265,9 @@ void state_row_encode(struct buf *out, const struct state_row *row)
         buf_append_u64(out, row->lane.counter);
         buf_append_u64(out, row->lane.time_ms);
     }
+    if (row->level >= LEVEL_HISTORY) {
+        history_append(out, &row->history);
+    }
     uint8_t count = append_databases(out, row->databases, row->level);
     out->data[count_at] = count;
     if (base->config.index > 0) {
@@ -316,6 +319,9 @@ static void decode_fields_of_levels(struct decoder *d, struct state_row *row)
         row->lane.counter = decode_u64(d);
         row->lane.time_ms = decode_u64(d);
         decoder_require(d, row->lane.counter <= row->operations);
+    }
+    if (row->level >= LEVEL_HISTORY) {
+        history_decode(d, &row->history);
     }
 }
 

@@ -10,6 +10,7 @@
 #include "base/level.h"
 #include "base/limits.h"
 #include "consensus/replica.h"
+#include "data/history.h"
 #include "evict/settings.h"
 #include "format/loading.h"
 #include "keyspace/database.h"
@@ -54,6 +55,7 @@ struct state_row {
     struct evict_settings maxmemory; /* from LEVEL_EVICTION on */
     bool is_new;                     /* from LEVEL_RESTORED_SETTINGS on */
     struct lane_clock lane;          /* from LEVEL_LEASE_PRIORITY on */
+    struct history history;          /* from LEVEL_HISTORY on */
 };
 
 /* Appends the row's value. At LEVEL_FIRST it uses the format of the first released build. */

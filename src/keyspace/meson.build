@@ -12,6 +12,7 @@ keyspace_lib = static_library(
         'element.c',
         'estimate.c',
         'hash.c',
+        'history.c',
         'hyperloglog.c',
         'list.c',
         'loans.c',

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "keyspace/bands.h"
 #include "keyspace/chores.h"
+#include "keyspace/history.h"
 #include "keyspace/tree/tree.h"
 #include "keyspace/view_local_internal.h"
 
@@ -154,6 +155,9 @@ static void put_row(struct view_local *v,
                     const struct object *old,
                     const struct object *new)
 {
+    if (v->history != NULL) {
+        history_add_put(v, key, old, new);
+    }
     bands_change(v, key, old, new);
     local_change_extent(v, key, old != NULL ? &old->extent : &no_extent, &new->extent);
     chores_sweep(v, key, old, new);
@@ -182,8 +186,14 @@ void local_rewrite(struct view_local *v,
 }
 
 /* The caller notes the version in the deletions table. */
-static void remove_row(struct view_local *v, struct bytes key, const struct object *old)
+static void remove_row(struct view_local *v,
+                       struct bytes key,
+                       const struct object *old,
+                       enum touch_kind cause)
 {
+    if (v->history != NULL) {
+        history_add_removal(v, key, old, cause);
+    }
     bands_change(v, key, old, NULL);
     v->is_known = false;
     local_change_extent(v, key, &old->extent, &no_extent);
@@ -194,12 +204,7 @@ static void remove_row(struct view_local *v, struct bytes key, const struct obje
         omap_remove(&v->walked_rows, buf_bytes(&v->row_key));
     }
     deletions_note_moment(v->deletions, hash_of(v, key), *v->operations);
-}
-
-static void delete_row(struct view_local *v, struct bytes key, const struct object *old)
-{
-    deletions_note(v->deletions, hash_of(v, key), old->version);
-    remove_row(v, key, old);
+    view_tell(&v->base, (struct touch){cause, v->space.database, key, NULL});
 }
 
 /* ---- large rows ------------------------------------------------------------------------------ */
@@ -342,9 +347,8 @@ static enum status local_get(struct view *view, struct bytes key, struct object 
             reached("shard: expired key deleted");
             (*v->operations)++;
             count_expired(v, touch_of_expired(&object), &object);
-            delete_row(v, key, &object);
-            view_tell(view,
-                      (struct touch){touch_of_expired(&object), v->space.database, key, NULL});
+            deletions_note(v->deletions, hash_of(v, key), object.version);
+            remove_row(v, key, &object, touch_of_expired(&object));
         }
         return STATUS_NOT_FOUND;
     }
@@ -409,8 +413,8 @@ static enum status local_delete(struct view *view, struct bytes key)
     enum status s = local_get(view, key, &old);
     if (s == STATUS_OK) {
         (*v->operations)++;
-        delete_row(v, key, &old);
-        view_tell(view, (struct touch){TOUCH_DELETED, v->space.database, key, NULL});
+        deletions_note(v->deletions, hash_of(v, key), old.version);
+        remove_row(v, key, &old, TOUCH_DELETED);
     } else if (s == STATUS_NOT_FOUND && v->notes_absent) {
         reached("shard: a key was there only within a transaction");
         deletions_note(v->deletions, hash_of(v, key), ++*v->operations);
@@ -428,9 +432,8 @@ void view_local_evict(struct view_local *v, struct bytes key, const struct objec
     count_expired(v, kind, object);
     ++*v->operations;
     deletions_note_eviction(v->deletions, v->space.database, key, object->version);
-    remove_row(v, key, object);
+    remove_row(v, key, object, kind);
     store_forget_deleted(v->store, buf_bytes(&v->row_key));
-    view_tell(&v->base, (struct touch){kind, v->space.database, key, NULL});
 }
 
 /* ---- ranges ---------------------------------------------------------------------------------- */
@@ -607,6 +610,9 @@ static void local_flush(struct view *view)
     v->space.epoch = d->epoch;
     v->flushed |= 1u << v->space.database;
     v->is_known = false;
+    if (v->history != NULL) {
+        history_add_flush(v);
+    }
 }
 
 static void local_damaged(struct view *view)

@@ -20,6 +20,8 @@
 /* This is later than any value of the operation counter. */
 #define VERSION_UNKNOWN UINT64_MAX
 
+struct history;
+
 struct view_local {
     struct view base;
     struct execution execution; /* The owner sets it for each command. */
@@ -60,6 +62,8 @@ struct view_local {
      * (STANDBY-5).
      */
     const uint64_t *copied_to;
+    struct history *history; /* If not NULL, it gets a record of each change (HISTORY-1). */
+    uint64_t history_value_bytes;
     /* This optional callback runs right before a page is written or deleted. */
     void (*page_changes)(void *owner, const struct page_name *name, struct bytes row_key);
     uint64_t pages_put; /* by the current command */

@@ -1,4 +1,5 @@
 #include "keyspace/chores.h"
+#include "keyspace/history.h"
 #include "keyspace/view_local_internal.h"
 
 static struct bytes row_key_of(struct view_local *v, const struct page_name *name)
@@ -33,6 +34,10 @@ void local_put_page(struct view *view, const struct page_name *name, struct blob
     if (page == NULL) {
         store_delete(v->store, row_key);
         return;
+    }
+    if (v->history != NULL) {
+        struct history_record record = {HISTORY_PAGE, .extent = name->extent, .page = name->number};
+        history_add(v, &record);
     }
     v->stats->row_bytes_written += row_key.size + page->size;
     v->page_bytes_put += row_key.size + page->size;

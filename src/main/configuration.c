@@ -137,20 +137,33 @@ static enum env_level level_of(const char *name)
 
 static void take_maxmemory(struct configuration *c)
 {
-    static const char *const names[EVICT_FIELD_COUNT] = {"maxmemory",
-                                                         "maxmemory-policy",
-                                                         "maxmemory-databases"};
+    static const char *const names[EVICT_FIELD_COUNT] = {
+        "maxmemory",
+        "maxmemory-policy",
+        "maxmemory-databases",
+        "history-time",
+        "history-size",
+        "history-value-bytes",
+    };
     const struct options *o = &c->options;
     enum evict_policy policy = EVICT_NOEVICTION;
     bool is_known = evict_policy_parse(bytes_of_text(o->maxmemory_policy), &policy);
     ensure(is_known);
-    const uint64_t values[EVICT_FIELD_COUNT] = {o->maxmemory, policy, o->maxmemory_mask};
+    const uint64_t values[EVICT_FIELD_COUNT] = {
+        o->maxmemory,
+        policy,
+        o->maxmemory_mask,
+        o->history_ms,
+        o->history_size,
+        o->history_value_bytes,
+    };
     for (enum evict_field f = 0; f < EVICT_FIELD_COUNT; f++) {
         enum source source = sources_source_of(c->sources, names[f]);
         if (source != SOURCE_DEFAULT) {
             evict_change_set(&c->maxmemory, f, values[f]);
         }
-        c->is_maxmemory_flag = c->is_maxmemory_flag || source == SOURCE_FLAG;
+        c->is_maxmemory_flag =
+            c->is_maxmemory_flag || (source == SOURCE_FLAG && f < EVICT_FIELD_HISTORY_MS);
     }
 }
 

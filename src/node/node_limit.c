@@ -50,6 +50,10 @@ void node_limit_flush(struct node *node)
                                         cluster_level_possible(&node->cluster) < LEVEL_EVICTION)) {
         node->maxmemory_shown = node->maxmemory;
     }
+    if (node->maxmemory_shown.version > node->maxmemory.version &&
+        cluster_level_possible(&node->cluster) < LEVEL_HISTORY) {
+        node->maxmemory_shown.history = (struct history_settings){0};
+    }
     recency_set_policy(node->recency, node->maxmemory.policy);
     catalog_start_limit_routine(node->catalog);
 }

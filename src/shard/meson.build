@@ -20,6 +20,8 @@ shard_lib = static_library(
         'evict/eviction.c',
         'evict/limit.c',
         'evict/sweep.c',
+        'history/read.c',
+        'history/retention.c',
         'loading/cut.c',
         'loading/fill.c',
         'loading/loading.c',

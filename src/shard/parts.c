@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "shard/evict/parts.h"
+#include "shard/history/parts.h"
 #include "shard/locks/parts.h"
 #include "shard/reads/parts.h"
 #include "shard/runahead/parts.h"
@@ -67,6 +68,7 @@ static const struct part parts[] = {
      .destroy = sweep_deinit, .check = sweep_check},
     {PRIVATE(chores), .refuse = shard_watch_chores, .is_idle = shard_chores_are_idle,
      .destroy = shard_chores_deinit, .check = shard_chores_check},
+    {PRIVATE(retention), .refuse = shard_history_watch, .check = shard_history_check},
     {PRIVATE(sweeper), .refuse = sweeper_forget, .check = sweeper_check},
     {PRIVATE(contenders), .init = NULL},
     {PRIVATE(votes), .init = shard_prepared_init, .destroy = shard_prepared_deinit,

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "shard/apply/apply.h"
 #include "shard/evict/eviction.h"
+#include "shard/history/history.h"
 #include "shard/loading/loading.h"
 #include "shard/locks/locks.h"
 #include "shard/reads/reads.h"
@@ -64,6 +65,7 @@ struct shard {
     struct chores *chores;
     struct eviction *eviction;
     struct shard_admission *admission;
+    struct retention *retention;
 
     /* With these, one folder tells another what it must allow for. */
     bool checks_locks;        /* Invariant: true whenever the lock queue might hold a write. */

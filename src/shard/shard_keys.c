@@ -257,6 +257,10 @@ enum status shard_validate(struct shard *s, const struct command *command, struc
         return shard_loading_validate(argument);
     case ARGUMENT_LIMIT:
         return shard_limit_validate(argument);
+    case ARGUMENT_HISTORY:
+        return shard_history_validate_read(argument);
+    case ARGUMENT_TRIM:
+        return shard_history_validate_trim(argument);
     case ARGUMENT_EMPTY:
         return argument.size == 0 ? STATUS_OK : STATUS_CORRUPT;
     case ARGUMENT_OUTCOMES:
@@ -410,6 +414,8 @@ const struct shard_handler shard_handlers[COMMAND_ID_COUNT] = {
     [COMMAND_ID_LOADFACTS] = {shard_loading_facts, NULL},
     [COMMAND_ID_FILL] = {shard_fill, NULL},
     [COMMAND_ID_SETLIMIT] = {shard_limit_apply, NULL},
+    [COMMAND_ID_HISTORYREAD] = {shard_history_read, NULL},
+    [COMMAND_ID_HISTORYTRIM] = {shard_history_trim, NULL},
     [COMMAND_ID_DENY] = {shard_deny_apply, NULL},
     [COMMAND_ID_SCRIPTED] = {script_apply, each_used},
     [COMMAND_ID_REVOKE] = {script_functions_revoke, NULL},
@@ -480,7 +486,10 @@ struct shard_databases shard_databases(struct shard *s, const struct shard_comma
 {
     struct shard_databases databases = {0};
     struct txn_work work;
-    if (c->command->argument != ARGUMENT_WORK) {
+    if (c->command->argument == ARGUMENT_HISTORY) {
+        databases.read =
+            shard_history_awaits_votes(s->args.list[1]) ? (1u << LIMIT_DATABASES) - 1 : 0;
+    } else if (c->command->argument != ARGUMENT_WORK) {
         add_databases(c->command, c->head.database, &databases);
     } else if (txn_work_open(s->args.list[1], &work) == STATUS_OK) {
         databases = shard_work_databases(&work);

@@ -6,6 +6,7 @@
 #include "base/level.h"
 #include "format/state_row.h"
 #include "keyspace/bands.h"
+#include "keyspace/history.h"
 #include "shard/txn/internal.h"
 #include "snapshot/snapshots.h"
 
@@ -156,6 +157,7 @@ static void put_head_rows(struct saving to,
         .load = state->load,
         .maxmemory = state->maxmemory,
         .is_new = state->is_new,
+        .history = state->history,
     };
     memcpy(row.databases, state->databases, sizeof row.databases);
     struct buf value = buf_empty(BUF_UNBOUNDED);
@@ -426,6 +428,8 @@ void shard_update_home(struct shard *s)
 static void drop_state(struct shard *s)
 {
     if (s->saved.is_restored && !s->saved.is_superseded) {
+        /* A home stays for other groups, and with it would the rows of the history. */
+        (void)history_trim(&s->state.history, s->store, &s->saved.home, s->state.history.end);
         loans_drop_state(s->options.loans, s->store, s->saved.home, s->state.databases);
     }
 }
@@ -493,6 +497,8 @@ enum status shard_restore(void *owner,
     s->state.time_ms = to.row.time_ms;
     s->state.operations = to.row.operations;
     s->state.lane = to.row.lane;
+    s->state.history = to.row.history;
+    shard_history_connect(s);
     shard_locks_connect(s, &s->apply.view.base);
     shard_use_deletions(s, to.state.deletions);
     memcpy(s->state.databases, to.row.databases, sizeof s->state.databases);

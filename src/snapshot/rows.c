@@ -19,6 +19,8 @@ static unsigned part_of(unsigned kind, unsigned database)
 void snapshot_rows_expect(struct snapshot_rows *r, const struct state_row *row)
 {
     r->missing[SNAPSHOT_PART_HEAD] = 0;
+    r->missing[SNAPSHOT_PART_HISTORY] = history_rows(&row->history);
+    r->history_next = history_row_of(row->history.start);
     r->heads_said = row->heads;
     r->are_heads_said = row->level >= LEVEL_DELETIONS;
     for (unsigned i = 0; i < DATABASES_STORED; i++) {
@@ -39,6 +41,18 @@ static void count_head(struct head_rows *heads, uint8_t kind)
     heads->deletions += kind == ROW_KIND_DELETIONS ? 1 : 0;
 }
 
+static bool count_history(struct snapshot_rows *r, struct bytes key)
+{
+    struct buf next = buf_empty(ROW_KEY_HISTORY_BYTES);
+    row_key_append_history(&next, &(struct keyspace){0}, r->history_next);
+    bool is_next = r->missing[SNAPSHOT_PART_HISTORY] > 0 &&
+                   bytes_equal(key, bytes_from(buf_bytes(&next), ROW_GENERATION_BYTES));
+    buf_deinit(&next);
+    r->missing[SNAPSHOT_PART_HISTORY] -= is_next ? 1 : 0;
+    r->history_next += is_next ? 1 : 0;
+    return is_next;
+}
+
 bool snapshot_rows_count(struct snapshot_rows *r, struct bytes key)
 {
     if (key.size == 0) {
@@ -47,6 +61,9 @@ bool snapshot_rows_count(struct snapshot_rows *r, struct bytes key)
     if (key.data[0] < ROW_KIND_OBJECT) {
         count_head(&r->heads, key.data[0]);
         return true;
+    }
+    if (key.data[0] == ROW_KIND_HISTORY) {
+        return count_history(r, key);
     }
     unsigned kind = 0;
     while (kind < DATABASE_KINDS && database_kind(kind) != key.data[0]) {
@@ -119,6 +136,11 @@ void snapshot_rows_range(const struct snapshot_rows *r,
         uint32_t generation = home.borrower != 0 ? GENERATION_BIRTH : home.generation;
         row_key_append_generation(out_from, group, generation);
         row_key_append_head_end(out_to, group, generation);
+        return;
+    }
+    if (part == SNAPSHOT_PART_HISTORY) {
+        row_key_append_history(out_from, &home, r->history_next);
+        row_key_append_history(out_to, &home, UINT64_MAX);
         return;
     }
     enum row_kind kind = database_kind((part - part_of(0, 0)) / DATABASES_STORED);

@@ -1,8 +1,8 @@
 /*
  * A snapshot travels in parts: the head rows, then one part for each other kind of row and
- * each database. The group row, which is the last head row, says how many rows each part has (for
- * the head, from LEVEL_DELETIONS on). Both sides count the rows, so they notice if a store has
- * silently lost some.
+ * each database, and the history. The group row, which is the last head row, says how many rows
+ * each part has (for the head, from LEVEL_DELETIONS on). Both sides count the rows, so they notice
+ * if a store has silently lost some.
  */
 #ifndef SNAPSHOT_ROWS_H
 #define SNAPSHOT_ROWS_H
@@ -10,13 +10,15 @@
 #include "format/state_row.h"
 
 #define SNAPSHOT_PART_HEAD 0u
-#define SNAPSHOT_PARTS (1u + DATABASE_KINDS * DATABASES_STORED)
+#define SNAPSHOT_PART_HISTORY (1u + DATABASE_KINDS * DATABASES_STORED)
+#define SNAPSHOT_PARTS (SNAPSHOT_PART_HISTORY + 1u)
 
 struct snapshot_rows {
     uint32_t epochs[DATABASES_STORED];
     uint64_t missing[SNAPSHOT_PARTS];  /* rows still expected in each part; 0 for the head */
     bool is_counted[DATABASES_STORED]; /* The group row has the bytes of all its objects. */
     uint64_t missing_bytes[DATABASES_STORED];
+    uint64_t history_next;       /* the number of the history's next row */
     struct head_rows heads;      /* head rows counted so far */
     struct head_rows heads_said; /* head rows expected */
     bool are_heads_said;         /* The group row has head row counts. */

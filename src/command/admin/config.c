@@ -101,6 +101,13 @@ const struct command command_set_limit = {
     .level = LEVEL_EVICTION,
 };
 
+const struct command command_set_history = {
+    ROW("config set history-time", set_run, -4, "2.0.0"),
+    .role = ROLE_CONFIGURES,
+    .preparation = PREPARE_SET_LIMIT,
+    .level = LEVEL_HISTORY,
+};
+
 static const struct command_admin *admin_of(const struct command_call *call)
 {
     ensure(call->server != NULL);

@@ -7,6 +7,8 @@
 
 /* The catalog prepares this in its place. */
 extern const struct command command_set_limit;
+/* This is the same for settings of the history, which need a higher level. */
+extern const struct command command_set_history;
 
 /* Returns what a command would change of the cluster's limit, if it is a CONFIG SET. */
 struct evict_change config_limit_change(const struct command *command,

@@ -165,6 +165,14 @@ const struct setting setting_table[] = {
     LIVE("tcp-keepalive", keepalive_s, 0, INT_MAX_32, KEEPALIVE_S_MAX,
          "Linux takes at most 32767 seconds"),
 
+    /* The history of changes. */
+    {.name = "history-size", .type = SETTING_MEMORY, .change = SETTING_CLUSTER,
+     .field = EVICT_FIELD_HISTORY_BYTES, .min = HISTORY_BYTES_MIN, .max = INT64_MAX},
+    {.name = "history-time", .type = SETTING_TIME, .change = SETTING_CLUSTER,
+     .field = EVICT_FIELD_HISTORY_MS, .max = LIMIT_HISTORY_MS},
+    {.name = "history-value-bytes", .type = SETTING_MEMORY, .change = SETTING_CLUSTER,
+     .field = EVICT_FIELD_HISTORY_VALUE_BYTES, .max = LIMIT_HISTORY_VALUE_BYTES},
+
     /* Memory. */
     {.name = "maxmemory", .type = SETTING_MEMORY, .change = SETTING_CLUSTER,
      .field = EVICT_FIELD_MAX_BYTES, .max = INT64_MAX},
@@ -354,6 +362,12 @@ void setting_show(const struct setting *s, const struct command_admin *admin, st
         buf_append_text(out, evict_policy_name((enum evict_policy)live_value(s, admin)));
     } else if (s->type == SETTING_DATABASES) {
         database_list_append(out, (uint16_t)live_value(s, admin));
+    } else if (s->type == SETTING_TIME) {
+        int64_t ms = live_value(s, admin);
+        buf_printf(out,
+                   "%" PRId64 "%s",
+                   ms % 1000 == 0 ? ms / 1000 : ms,
+                   ms % 1000 == 0 ? "" : "ms");
     } else if (s->show != NULL) {
         s->show(admin, out);
     } else if (s->change == SETTING_LIVE && s->type == SETTING_YES_NO) {
@@ -419,6 +433,28 @@ static bool parse_memory(struct bytes text, int64_t *out_value)
                    amount_parse(copy, AMOUNT_MEMORY, &bytes);
     *out_value = (int64_t)bytes;
     return is_good;
+}
+
+static bool parse_time(const struct setting *s,
+                       struct bytes text,
+                       int64_t *out_value,
+                       char problem[SETTING_PROBLEM_BYTES])
+{
+    char copy[NUMBER_BYTES] = "";
+    uint64_t ms = 0;
+    if (text.size < sizeof copy) {
+        (void)bytes_copy(copy, text);
+    }
+    if (strlen(copy) != text.size || !amount_parse(copy, AMOUNT_SECONDS, &ms) ||
+        ms > (uint64_t)s->max) {
+        (void)snprintf(problem,
+                       SETTING_PROBLEM_BYTES,
+                       "argument must be a time such as 90s or 1h, of at most %" PRId64 " seconds",
+                       s->max / 1000);
+        return false;
+    }
+    *out_value = (int64_t)ms;
+    return true;
 }
 
 static bool parse_choice(const struct setting *s,
@@ -529,6 +565,8 @@ static bool parse(const struct setting *s,
     case SETTING_MEMORY:
         return parse_memory(text, out_value) ? is_in_range(s, *out_value, problem)
                                              : fail(problem, "argument must be a memory value");
+    case SETTING_TIME:
+        return parse_time(s, text, out_value, problem);
     case SETTING_YES_NO:
         *out_value = bytes_equal_nocase(text, "yes") ? 1 : 0;
         return *out_value != 0 || bytes_equal_nocase(text, "no")

@@ -16,6 +16,7 @@ enum setting_type {
     SETTING_TEXT,
     SETTING_NUMBER,
     SETTING_MEMORY, /* a number with an optional unit, such as "64mb" */
+    SETTING_TIME,   /* seconds, or a time with its unit; the value counts milliseconds */
     SETTING_YES_NO,
     SETTING_CHOICE,    /* one of the words of .choices */
     SETTING_EVENTS,    /* letters for classes of keyspace notifications */

@@ -19,8 +19,10 @@ struct limit_options {
     struct evict_change given;
     uint64_t binary_bytes; /* an earlier build's reading of the limit; 0 if that is the same */
     bool is_exact;         /* Its record gets the mark that says so. */
+    uint8_t deferred;      /* These fields are named only once the cluster has LEVEL_HISTORY. */
     bool are_inherited;
     bool has_routine;
+    bool has_late_routine; /* for the deferred fields */
     bool are_applied;
     bool are_noted;
 };

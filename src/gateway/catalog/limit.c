@@ -1,5 +1,5 @@
 /*
- * This file changes maxmemory and its policy, for CONFIG SET and for the node's options. The
+ * This file changes the cluster's settings, for CONFIG SET and for the node's options. The
  * metadata group decides on the next version, and nodes and groups take any that is newer than
  * their own (EVICT-4).
  */
@@ -27,6 +27,15 @@ static bool take(struct catalog *c, const struct evict_settings *settings)
 {
     if (c->options.maxmemory == NULL || settings->version <= c->options.maxmemory->version) {
         return false;
+    }
+    if (evict_settings_have_history(settings) ||
+        evict_settings_have_history(c->options.maxmemory)) {
+        env_log(c->options.env,
+                ENV_LEVEL_INFO,
+                "history time_ms=%" PRIu64 " bytes=%" PRIu64 " value_bytes=%" PRIu64,
+                settings->history.time_ms,
+                evict_settings_get(settings, EVICT_FIELD_HISTORY_BYTES),
+                settings->history.value_bytes);
     }
     *c->options.maxmemory = *settings;
     buf_clear(&c->report, 0);
@@ -141,6 +150,16 @@ static struct bytes own_record(struct catalog_routine *routine)
     return buf_bytes(&routine->answer);
 }
 
+/* To the cluster this looks like a restart with further options (HISTORY-7). */
+static void name_deferred(struct limit_options *o)
+{
+    if (o->deferred != 0) {
+        o->given.named |= o->deferred;
+        o->deferred = 0;
+        o->are_applied = o->are_noted = false;
+    }
+}
+
 /*
  * Builds before 0.3.0 read `2g` in a file as 2 GiB. The new reading of the same line must not count
  * as an edit, which would evict keys or undo CONFIG SET. So the node keeps the old one (EVICT-5).
@@ -150,6 +169,9 @@ static bool take_record(struct catalog *c, struct bytes record, struct evict_cha
     struct limit_options *o = &c->limit;
     bool is_exact = record.size > 0 && record.data[0] == EXACT_MARK;
     bool is_there = evict_change_read(is_exact ? bytes_from(record, 1) : record, out);
+    if (is_there && (out->named & EVICT_FIELDS_OF_HISTORY) != 0) {
+        name_deferred(o); /* The cluster has the level, though this node has not heard so yet. */
+    }
     if (is_there && !is_exact && o->binary_bytes > 0 &&
         o->binary_bytes == out->values[EVICT_FIELD_MAX_BYTES]) {
         o->given.values[EVICT_FIELD_MAX_BYTES] = o->binary_bytes;
@@ -212,13 +234,20 @@ static bool bring_options(struct catalog_routine *routine)
             return false;
         }
     }
+    if (*c->options.level >= LEVEL_HISTORY) {
+        name_deferred(o);
+    }
     if (!o->are_applied && apply_options(routine)) {
         o->are_applied = true;
+        struct evict_change limit = o->given;
+        limit.named &= (uint8_t)~EVICT_FIELDS_OF_HISTORY;
         if (!evict_settings_have(c->options.maxmemory, &o->given)) {
             env_log(c->options.env,
                     ENV_LEVEL_WARNING,
-                    "this node's options for maxmemory are not in force: the cluster has other "
-                    "settings; change those with CONFIG SET");
+                    "this node's options for %s are not in force: the cluster has other "
+                    "settings; change those with CONFIG SET",
+                    evict_settings_have(c->options.maxmemory, &limit) ? "the history"
+                                                                      : "maxmemory");
         }
     }
     if (o->are_applied && !o->are_noted) {
@@ -243,6 +272,8 @@ void catalog_set_limit_options(struct catalog *c,
                                bool are_inherited)
 {
     c->limit = (struct limit_options){.given = *options, .are_inherited = are_inherited};
+    c->limit.deferred = options->named & EVICT_FIELDS_OF_HISTORY;
+    c->limit.given.named ^= c->limit.deferred;
     if (binary_bytes != options->values[EVICT_FIELD_MAX_BYTES]) {
         c->limit.binary_bytes = binary_bytes;
     }
@@ -250,9 +281,13 @@ void catalog_set_limit_options(struct catalog *c,
 
 void catalog_start_limit_routine(struct catalog *c)
 {
-    if (!c->limit.has_routine && (c->limit.given.named != 0 || c->options.maxmemory->version > 0) &&
-        *c->options.level >= LEVEL_EVICTION && !c->is_stopped) {
-        c->limit.has_routine = true;
+    struct limit_options *o = &c->limit;
+    bool is_first = !o->has_routine && (o->given.named != 0 || c->options.maxmemory->version > 0) &&
+                    *c->options.level >= LEVEL_EVICTION;
+    bool is_late = o->deferred != 0 && !o->has_late_routine && *c->options.level >= LEVEL_HISTORY;
+    if ((is_first || is_late) && !c->is_stopped) {
+        o->has_routine = true;
+        o->has_late_routine = is_late;
         env_timer_start(c->options.env, &routine_create(c, run_bringer)->timer, 0);
     }
 }

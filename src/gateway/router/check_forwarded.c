@@ -322,6 +322,7 @@ static bool is_transact_good(struct router *r,
         return (command->flags & COMMAND_READ) != 0;
     case ARGUMENT_LOAD:
     case ARGUMENT_LIMIT:
+    case ARGUMENT_HISTORY:
         return true; /* It has no keys, and the shard checks the rest. */
     default:
         return false; /* The rest, and EXPIREDUE, are for leaders and not for gateways. */

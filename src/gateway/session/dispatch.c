@@ -441,7 +441,7 @@ static enum admission admit(struct session_request *r,
         return admission;
     }
     bool listens = command_listens(c->command, c->args, c->arg_count);
-    if (((needs_place(session, c->command) || level_of == &command_set_limit) &&
+    if (((needs_place(session, c->command) || level_of->preparation == PREPARE_SET_LIMIT) &&
          session_pubsub_awaits_place(session)) ||
         session_level_awaits(session, level_of, listens)) {
         return ADMISSION_WAITS;
@@ -499,10 +499,12 @@ static const struct command *stand_in_for(struct session *session, const struct 
     /* Beside an older build the defaults hold, and clients may go on setting them. */
     bool is_idle = s->level_possible < LEVEL_EVICTION &&
                    evict_settings_have(&(struct evict_settings){0}, &change);
-    return change.named != 0 && !is_idle &&
-                   config_accepts(&s->facts, &session->client, c->args, c->arg_count)
-               ? &command_set_limit
-               : NULL;
+    if (change.named == 0 || is_idle ||
+        !config_accepts(&s->facts, &session->client, c->args, c->arg_count)) {
+        return NULL;
+    }
+    struct evict_settings wanted = evict_settings_changed(&(struct evict_settings){0}, &change);
+    return evict_settings_have_history(&wanted) ? &command_set_history : &command_set_limit;
 }
 
 /* Works like start. A command that is NULL is invalid, and the reply has the error. */

@@ -116,7 +116,7 @@ static bool is_held(const struct server *s, const struct command *command)
 {
     return (s->holds_clients || (s->is_founding && !ends_founding(command))) &&
            command->preparation != PREPARE_RECOVER &&
-           (command->policy != COMMAND_LOCAL || command == &command_set_limit ||
+           (command->policy != COMMAND_LOCAL || command->preparation == PREPARE_SET_LIMIT ||
             (command->flags & (COMMAND_WRITE | COMMAND_SCRIPT)) != 0 ||
             ((command->flags & COMMAND_PREPARED) != 0 && catalog_has_effect(command)));
 }

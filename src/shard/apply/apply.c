@@ -407,6 +407,7 @@ static enum status apply_commands(struct shard *s,
 static void finish_entry(struct shard *s, struct proposal *p)
 {
     ensure(s->progress.task == NULL && s->apply.write_set.rows.count == 0);
+    shard_history_settle(s);
     s->progress = (struct progress){0};
     shard_walk_end(s);
     if (p != NULL) {

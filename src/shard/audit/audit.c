@@ -47,7 +47,7 @@ static bool each_row(struct audit *a, check_fn *check)
     bool was_starting = s->store->is_starting;
     bool is_sound = true;
     struct buf from = buf_empty(BUF_UNBOUNDED);
-    struct buf to = buf_empty(ROW_KEY_PREFIX_BYTES);
+    struct buf to = buf_empty(BUF_UNBOUNDED);
     s->store->is_starting = true; /* In this mode the store may block, and returns damage. */
     if (s->saved.home.bounds.end == 0) {
         row_key_append_head_end(&from, s->options.group, s->saved.generation);
@@ -57,6 +57,13 @@ static bool each_row(struct audit *a, check_fn *check)
         for (unsigned i = 0; i < DATABASE_KINDS * DATABASES_STORED && is_sound; i++) {
             struct keyspace space = shard_keyspace(s, (uint8_t)(i % DATABASES_STORED));
             row_key_range(&space, database_kind(i / DATABASES_STORED), &from, &to);
+            is_sound = each_between(a, &from, buf_bytes(&to), check);
+        }
+        if (is_sound && s->state.history.end > 0) {
+            buf_clear(&from, SIZE_MAX);
+            buf_clear(&to, SIZE_MAX);
+            row_key_append_history(&from, &s->saved.home, 0);
+            row_key_append_history(&to, &s->saved.home, UINT64_MAX);
             is_sound = each_between(a, &from, buf_bytes(&to), check);
         }
     }
@@ -70,7 +77,7 @@ static bool each_row(struct audit *a, check_fn *check)
 
 uint64_t shard_stored_rows(const struct shard *s)
 {
-    uint64_t count = 0;
+    uint64_t count = history_rows(&s->state.history);
     for (unsigned i = 0; i < DATABASE_KINDS * DATABASES_STORED; i++) {
         count += database_rows(&s->state.databases[i % DATABASES_STORED], i / DATABASES_STORED);
     }
@@ -361,6 +368,13 @@ uint64_t shard_hash(const struct shard *s)
     if (s->state.maxmemory.version > 0) {
         const struct evict_settings *m = &s->state.maxmemory;
         hash = mix(mix(mix(mix(hash, m->version), m->max_bytes), m->policy), m->databases);
+    }
+    if (s->state.history.end > 0) {
+        struct buf history = buf_empty(BUF_UNBOUNDED);
+        evict_settings_append(&history, &s->state.maxmemory);
+        history_append(&history, &s->state.history);
+        hash = mix_bytes(hash, buf_bytes(&history));
+        buf_deinit(&history);
     }
     if (s->state.split_epoch > 0) {
         hash = mix(mix(hash, s->state.split_epoch), s->state.range_version);

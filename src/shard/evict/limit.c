@@ -17,7 +17,7 @@ void shard_offer_limit(struct shard *s, const struct evict_settings *settings)
         shard_is_out_of_space(s)) {
         return;
     }
-    struct buf encoded = buf_empty(EVICT_SETTINGS_BYTES);
+    struct buf encoded = buf_empty(EVICT_SETTINGS_BYTES_MAX);
     evict_settings_append(&encoded, settings);
     struct bytes argument = buf_bytes(&encoded);
     s->admission->offer = shard_gather_own(s, COMMAND_ID_SETLIMIT, 0, &argument, 1);
@@ -38,8 +38,9 @@ enum status shard_limit_apply(struct shard *s, const struct command_call *call)
     evict_settings_decode(&d, &settings);
     if (settings.version > s->state.maxmemory.version && s->state.level >= LEVEL_EVICTION) {
         s->state.maxmemory = settings;
+        shard_history_connect(s);
     }
-    struct buf encoded = buf_empty(EVICT_SETTINGS_BYTES);
+    struct buf encoded = buf_empty(EVICT_SETTINGS_BYTES_MAX);
     evict_settings_append(&encoded, &s->state.maxmemory);
     resp_write_bulk(call->reply, buf_bytes(&encoded));
     buf_deinit(&encoded);

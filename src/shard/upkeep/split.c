@@ -230,6 +230,7 @@ static enum status split(struct shard *s,
     b->parent = s;
     b->loan = loan;
     divide(b, order);
+    shard_history_split(s, order->child, &b->state);
     if (is_member) {
         shard_save_birth(s, loan, &b->state, base);
     } else {

@@ -141,8 +141,22 @@ static void append_flushed(struct keyspace space, enum row_kind kind, struct buf
     buf_deinit(&to);
 }
 
+static void append_trimmed(const struct shard *s, struct buf *out_drops)
+{
+    struct buf from = buf_empty(ROW_KEY_HISTORY_BYTES);
+    struct buf to = buf_empty(ROW_KEY_HISTORY_BYTES);
+    row_key_append_history(&from, &s->saved.home, 0);
+    row_key_append_history(&to, &s->saved.home, history_row_of(s->state.history.start));
+    store_drops_append(out_drops, buf_bytes(&from), buf_bytes(&to));
+    buf_deinit(&from);
+    buf_deinit(&to);
+}
+
 void shard_flushed_rows(const struct shard *s, struct buf *out_drops)
 {
+    if (history_row_of(s->state.history.start) > 0) {
+        append_trimmed(s, out_drops);
+    }
     for (uint8_t i = 0; i < DATABASES_STORED; i++) {
         struct keyspace now = shard_keyspace(s, i);
         if (!loans_was_home(s->options.loans, now.group, now.generation)) {

@@ -1,0 +1,171 @@
+/*
+ * Each entry ends by trimming the history to the settings, so all replicas do that alike and need
+ * no message. A leader logs HISTORYTRIM only if no other entry comes, or if disks are filling.
+ */
+#include "base/level.h"
+#include "keyspace/history.h"
+#include "shard/history/parts.h"
+
+/* A milestone stands for at most these parts of history-time and of the group's history-size. */
+#define TIME_PARTS 32u
+#define SIZE_PARTS 16u
+#define WATCH_MS 1000u
+/* A filling disk halves the history, and gets so long to show the space before the next time. */
+#define RELIEF_MS 5000u
+/* A history of this size is not worth a reader's position. */
+#define RELIEF_BYTES_MIN (8u * HISTORY_ROW_BYTES)
+
+_Static_assert(TIME_PARTS + SIZE_PARTS + 4 <= HISTORY_MILESTONES_MAX, "steady settings fit");
+
+const struct history *shard_history(const struct shard *s)
+{
+    return &s->state.history;
+}
+
+void shard_history_connect(struct shard *s)
+{
+    s->apply.view.history = s->state.history.is_on ? &s->state.history : NULL;
+    s->apply.view.history_value_bytes = s->state.maxmemory.history.value_bytes;
+}
+
+static void trim(struct shard *s, uint64_t offset)
+{
+    if (offset > s->state.history.start) {
+        s->stats->bytes_deleted +=
+            history_trim(&s->state.history, s->store, &s->saved.home, offset);
+    }
+}
+
+/* The groups share history-size by their slots, so no node ever has more. */
+static uint64_t share_of(const struct shard *s)
+{
+    uint64_t all = evict_settings_get(&s->state.maxmemory, EVICT_FIELD_HISTORY_BYTES);
+    uint64_t slots = (uint64_t)(s->state.range.end - s->state.range.first);
+    return all / SLOT_COUNT * slots + all % SLOT_COUNT * slots / SLOT_COUNT;
+}
+
+/* Returns the offset before which all records are older than history-time. */
+static uint64_t outdated_end(const struct shard *s, uint64_t now_ms)
+{
+    const struct history *h = &s->state.history;
+    uint64_t offset = h->start;
+    for (uint32_t i = 0; i < h->milestone_count &&
+                         h->milestones[i].time_ms + s->state.maxmemory.history.time_ms < now_ms;
+         i++) {
+        offset = h->milestones[i].offset;
+    }
+    return offset;
+}
+
+static void set_milestone(struct shard *s)
+{
+    struct history *h = &s->state.history;
+    struct history_milestone now = {h->end, s->state.time_ms};
+    uint32_t count = h->milestone_count;
+    /* After a rewind, records would otherwise stay until the wrong time has come. */
+    h->start_ms = MIN(h->start_ms, now.time_ms);
+    for (uint32_t i = count; i > 0 && h->milestones[i - 1].time_ms > now.time_ms; i--) {
+        h->milestones[i - 1].time_ms = now.time_ms;
+    }
+    if (h->end == (count > 0 ? h->milestones[count - 1].offset : h->start)) {
+        return;
+    }
+    uint64_t part_ms = s->state.maxmemory.history.time_ms / TIME_PARTS + 1;
+    uint64_t part_bytes = share_of(s) / SIZE_PARTS + 1;
+    bool is_near = count > 0 &&
+                   h->milestones[count - 1].time_ms / part_ms == now.time_ms / part_ms &&
+                   h->milestones[count - 1].offset / part_bytes == now.offset / part_bytes;
+    h->milestone_count += is_near || count == HISTORY_MILESTONES_MAX ? 0 : 1;
+    h->milestones[h->milestone_count - 1] = now;
+}
+
+void shard_history_settle(struct shard *s)
+{
+    struct history *h = &s->state.history;
+    bool is_wanted = s->state.maxmemory.history.time_ms > 0 && s->state.level >= LEVEL_HISTORY &&
+                     s->options.group != 0;
+    if (is_wanted && h->is_on) {
+        set_milestone(s);
+        uint64_t share = share_of(s);
+        trim(s, outdated_end(s, s->state.time_ms));
+        trim(s, h->end > share ? h->end - share : 0);
+        shard_history_watch(s);
+    } else if (is_wanted) {
+        history_begin(h, s->progress.seed + s->options.group, s->state.time_ms);
+        shard_history_connect(s);
+    } else if (h->is_on) {
+        trim(s, h->end);
+        history_close(h);
+        shard_history_connect(s);
+    }
+}
+
+void shard_history_split(struct shard *s, uint16_t group, struct group_state *child)
+{
+    if (!s->state.history.is_on) {
+        return;
+    }
+    history_begin(&child->history, s->progress.seed + group, s->state.time_ms);
+    struct history_record record = {
+        .kind = HISTORY_SPLIT,
+        .version = s->state.operations,
+        .slots = child->range,
+        .child = group,
+        .birth = history_end(&child->history),
+    };
+    history_add(&s->apply.view, &record);
+}
+
+/* ---- HISTORYTRIM ----------------------------------------------------------------------------- */
+
+static void on_timer(struct shard *s)
+{
+    const struct history *h = &s->state.history;
+    struct retention *r = s->retention;
+    shard_history_watch(s);
+    if (!replica_is_leader(s->replica) || r->proposal > s->proposals.applied ||
+        shard_is_out_of_space(s)) {
+        return;
+    }
+    uint64_t now_us = env_now_us(s->env);
+    uint64_t offset = 0; /* By then the settings may be others, so age is left to the entry. */
+    if (shard_space(s) != SHARD_SPACE_ENOUGH && h->end - h->start > RELIEF_BYTES_MIN &&
+        now_us - r->relieved_us >= RELIEF_MS * MS_US) {
+        r->relieved_us = now_us;
+        offset = h->start + (h->end - h->start) / 2;
+    } else if (outdated_end(s, shard_now_ms(s)) == h->start) {
+        return;
+    }
+    uint8_t number[sizeof offset];
+    struct bytes argument = bytes_of(number, sizeof number);
+    put_u64_le(number, offset);
+    r->proposal = shard_gather_own(s, COMMAND_ID_HISTORYTRIM, 0, &argument, 1);
+}
+
+void shard_history_watch(struct shard *s)
+{
+    if (s->state.history.start < s->state.history.end && !shard_timer_runs(&s->retention->timer) &&
+        replica_is_leader(s->replica)) {
+        shard_timer_start(s, &s->retention->timer, on_timer, WATCH_MS);
+    }
+}
+
+enum status shard_history_validate_trim(struct bytes argument)
+{
+    return argument.size == sizeof(uint64_t) ? STATUS_OK : STATUS_CORRUPT;
+}
+
+enum status shard_history_trim(struct shard *s, const struct command_call *call)
+{
+    uint64_t offset = get_u64_le(call->args[1].data);
+    trim(s, MIN(offset, s->state.history.end));
+    return STATUS_OK;
+}
+
+void shard_history_check(const struct shard *s)
+{
+    const struct history *h = &s->state.history;
+    ensure(h->start <= h->end && (s->apply.view.history != NULL) == h->is_on);
+    ensure(s->apply.view.history_value_bytes == s->state.maxmemory.history.value_bytes);
+    ensure(h->milestone_count == 0 || h->milestones[0].offset > h->start);
+}
