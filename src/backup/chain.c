@@ -255,6 +255,12 @@ enum status backup_chain_open(struct backup_source *const *sources,
         f->name = sources[i]->name;
         s = backup_reader_open(sources[i], secret, &f->reader, error);
         f->manifest = s == STATUS_OK ? backup_reader_manifest(f->reader) : NULL;
+        if (s == STATUS_OK && f->manifest->is_delta) {
+            s = error_set(error,
+                          STATUS_INVALID,
+                          "%s is a delta; name its directory instead",
+                          f->name);
+        }
     }
     if (s == STATUS_OK) {
         s = link_files(c, error);

@@ -13,6 +13,8 @@
 #include <inttypes.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
+#include <openssl/hmac.h>
+#include <openssl/sha.h>
 #include <zstd.h>
 
 #include "base/codec.h"
@@ -41,7 +43,8 @@
 
 enum cipher {
     CIPHER_NONE = 0,
-    CIPHER_AES_256_GCM = 1
+    CIPHER_AES_256_GCM = 1,
+    CIPHER_MASTER_KEY = 2, /* the same, but only the salt's first half goes through scrypt */
 };
 
 enum header_field {
@@ -95,19 +98,56 @@ void backup_frames_destroy(struct backup_frames *f)
     mem_free(f);
 }
 
-static void derive_key(struct backup_frames *f, struct bytes secret, uint8_t *out_check)
+/* Runs scrypt, with the header up to `end` as its salt. */
+static void stretch(const struct backup_frames *f,
+                    struct bytes secret,
+                    size_t end,
+                    uint8_t *out_key,
+                    size_t size)
 {
-    uint8_t derived[KEY_BYTES + KEY_CHECK_BYTES];
     must(EVP_PBE_scrypt((const char *)secret.data,
                         secret.size,
                         f->header,
-                        HEADER_KEY_CHECK,
+                        end,
                         UINT64_C(1) << f->header[HEADER_COST],
                         SCRYPT_BLOCK_SIZE,
                         SCRYPT_PASSES,
                         SCRYPT_BYTES_MAX,
-                        derived,
-                        sizeof derived));
+                        out_key,
+                        size));
+}
+
+static void derive_master(const struct backup_frames *f,
+                          struct bytes secret,
+                          struct backup_key_cache *cache)
+{
+    if (cache->cost != f->header[HEADER_COST] ||
+        memcmp(cache->salt, f->header + HEADER_SALT, sizeof cache->salt) != 0) {
+        cache->cost = f->header[HEADER_COST];
+        memcpy(cache->salt, f->header + HEADER_SALT, sizeof cache->salt);
+        stretch(f, secret, HEADER_SALT + sizeof cache->salt, cache->key, sizeof cache->key);
+    }
+}
+
+static void derive_key(struct backup_frames *f,
+                       struct bytes secret,
+                       struct backup_key_cache *cache,
+                       uint8_t *out_check)
+{
+    uint8_t derived[KEY_BYTES + KEY_CHECK_BYTES];
+    _Static_assert(sizeof derived == SHA384_DIGEST_LENGTH, "one HMAC gives both");
+    if (cache != NULL) {
+        derive_master(f, secret, cache);
+        must(HMAC(EVP_sha384(),
+                  cache->key,
+                  sizeof cache->key,
+                  f->header,
+                  HEADER_KEY_CHECK,
+                  derived,
+                  NULL) != NULL);
+    } else {
+        stretch(f, secret, HEADER_KEY_CHECK, derived, sizeof derived);
+    }
     f->cipher = EVP_CIPHER_CTX_new();
     ensure(f->cipher != NULL);
     must(EVP_CipherInit_ex(f->cipher, EVP_aes_256_gcm(), NULL, derived, NULL, f->sink != NULL));
@@ -196,9 +236,13 @@ struct backup_frames *backup_frames_create(const struct backup_writer_config *co
     put_u16_le(f->header + HEADER_FORMAT, FORMAT);
     memcpy(f->header + HEADER_SALT, config->salt, BACKUP_SALT_BYTES);
     if (config->secret.size > 0) {
-        f->header[HEADER_CIPHER] = CIPHER_AES_256_GCM;
+        struct backup_key_cache *cache = config->key_cache;
+        if (cache != NULL && cache->cost > 0) {
+            memcpy(f->header + HEADER_SALT, cache->salt, sizeof cache->salt);
+        }
+        f->header[HEADER_CIPHER] = cache != NULL ? CIPHER_MASTER_KEY : CIPHER_AES_256_GCM;
         f->header[HEADER_COST] = config->has_cheap_key ? COST_MIN : COST;
-        derive_key(f, config->secret, f->header + HEADER_KEY_CHECK);
+        derive_key(f, config->secret, cache, f->header + HEADER_KEY_CHECK);
     }
     put_u32_le(f->header + HEADER_CRC, crc32c(0, f->header, HEADER_CRC));
     backup_frames_rewind(f);
@@ -323,7 +367,10 @@ static bool is_text_beyond_ascii(struct bytes secret)
     return is_beyond;
 }
 
-static enum status unlock(struct backup_frames *f, struct bytes secret, struct error *error)
+static enum status unlock(struct backup_frames *f,
+                          struct bytes secret,
+                          struct backup_key_cache *cache,
+                          struct error *error)
 {
     if (f->header[HEADER_CIPHER] == CIPHER_NONE) {
         /* Anybody could have put a plain file in the place of an encrypted one (FILE-2). */
@@ -336,14 +383,14 @@ static enum status unlock(struct backup_frames *f, struct bytes secret, struct e
         return STATUS_OK;
     }
     unsigned cost = f->header[HEADER_COST];
-    if (f->header[HEADER_CIPHER] != CIPHER_AES_256_GCM || cost < COST_MIN || cost > COST_MAX) {
+    if (f->header[HEADER_CIPHER] > CIPHER_MASTER_KEY || cost < COST_MIN || cost > COST_MAX) {
         return error_set(error, STATUS_UNSUPPORTED, "its encryption is unknown");
     }
     if (secret.size == 0) {
         return error_set(error, STATUS_INVALID, "it is encrypted; give its key with --key-file");
     }
     uint8_t check[KEY_CHECK_BYTES];
-    derive_key(f, secret, check);
+    derive_key(f, secret, f->header[HEADER_CIPHER] == CIPHER_MASTER_KEY ? cache : NULL, check);
     if (CRYPTO_memcmp(check, f->header + HEADER_KEY_CHECK, sizeof check) != 0) {
         return error_set(error,
                          STATUS_INVALID,
@@ -357,6 +404,7 @@ static enum status unlock(struct backup_frames *f, struct bytes secret, struct e
 
 enum status backup_frames_open(struct backup_source *source,
                                struct bytes secret,
+                               struct backup_key_cache *cache,
                                struct backup_frames **out_frames,
                                struct error *error)
 {
@@ -364,7 +412,7 @@ enum status backup_frames_open(struct backup_source *source,
     f->source = source;
     enum status s = read_header(f, error);
     if (s == STATUS_OK) {
-        s = unlock(f, secret, error);
+        s = unlock(f, secret, cache, error);
     }
     if (s != STATUS_OK) {
         backup_frames_destroy(f);

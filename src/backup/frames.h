@@ -32,6 +32,7 @@ MUST_CHECK enum status backup_frames_write(struct backup_frames *f,
 /* Reads the header. The statuses are those of backup/reader.h, but no error names the file. */
 MUST_CHECK enum status backup_frames_open(struct backup_source *source,
                                           struct bytes secret,
+                                          struct backup_key_cache *cache,
                                           struct backup_frames **out_frames,
                                           struct error *error);
 /* Appends the contents of the next frame. It is CORRUPT if they do not fit. */

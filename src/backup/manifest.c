@@ -10,21 +10,39 @@
 enum kind {
     KIND_WHOLE,
     KIND_RESCUED,
-    KIND_PARTIAL, /* from LEVEL_HOSTS */
+    KIND_PARTIAL,  /* from LEVEL_HOSTS */
+    KIND_FOLLOWED, /* from LEVEL_HISTORY: a whole one with a sequence */
+    KIND_DELTA,
 };
 
 static enum kind kind_of(const struct backup_manifest *m)
 {
+    if (m->sequence > 0) {
+        return m->is_delta ? KIND_DELTA : KIND_FOLLOWED;
+    }
     if (m->is_partial) {
         return KIND_PARTIAL;
     }
     return m->is_rescued ? KIND_RESCUED : KIND_WHOLE;
 }
 
-bool backup_manifest_is_incremental(const struct backup_manifest *m)
+static enum kind last_kind(uint8_t level)
+{
+    if (level >= LEVEL_HISTORY) {
+        return KIND_DELTA;
+    }
+    return level >= LEVEL_HOSTS ? KIND_PARTIAL : KIND_RESCUED;
+}
+
+static bool has_base(const struct backup_manifest *m)
 {
     static const uint8_t none[BACKUP_ID_BYTES];
     return memcmp(m->base, none, sizeof none) != 0;
+}
+
+bool backup_manifest_is_incremental(const struct backup_manifest *m)
+{
+    return has_base(m) && !m->is_delta;
 }
 
 const struct backup_range *backup_manifest_range(const struct backup_manifest *m, uint16_t slot)
@@ -67,6 +85,22 @@ static void append_tail(struct buf *out, const struct backup_manifest *m)
     evict_settings_append(out, &m->settings.limit);
 }
 
+static void append_followed(struct buf *out, const struct backup_manifest *m)
+{
+    buf_append_u64(out, m->sequence);
+    buf_append_u64(out, m->base_time_ms);
+    for (unsigned i = 0; i < DATABASES_STORED; i++) {
+        buf_append_u64(out, m->keys[i]);
+    }
+    buf_append_u64(out, m->bytes);
+    buf_append_u64(out, m->catalog_crc);
+    buf_append_u32(out, m->flushed);
+    for (uint32_t i = 0; i < m->range_count; i++) {
+        buf_append_u16(out, m->ranges[i].group);
+        history_point_append(out, m->ranges[i].history);
+    }
+}
+
 /* A rescue of older directories writes a tail too, so the reader may need more than the records. */
 static uint8_t level_of_reader(const struct backup_manifest *m)
 {
@@ -76,7 +110,7 @@ static uint8_t level_of_reader(const struct backup_manifest *m)
 
 void backup_manifest_append(struct buf *out, const struct backup_manifest *m)
 {
-    ensure(m->range_count <= LIMIT_GROUPS);
+    ensure(m->range_count <= LIMIT_GROUPS && (m->sequence > 0 || !m->is_delta));
     struct encoder e = encoder_append(out, HEAD_BYTES + (size_t)m->range_count * RANGE_BYTES);
     encode_u8(&e, level_of_reader(m));
     encode_u8(&e, (uint8_t)kind_of(m));
@@ -100,13 +134,34 @@ void backup_manifest_append(struct buf *out, const struct backup_manifest *m)
     if (m->is_partial) {
         doubts_append(out, &m->doubts);
     }
+    if (m->sequence > 0) {
+        append_followed(out, m);
+    }
+}
+
+static void decode_followed(struct decoder *d, struct backup_manifest *m)
+{
+    m->sequence = decode_u64(d);
+    m->base_time_ms = decode_u64(d);
+    for (unsigned i = 0; i < DATABASES_STORED; i++) {
+        m->keys[i] = decode_u64(d);
+    }
+    m->bytes = decode_u64(d);
+    m->catalog_crc = decode_u64(d);
+    m->flushed = decode_u32(d);
+    for (uint32_t i = 0; i < m->range_count; i++) {
+        m->ranges[i].group = decode_u16(d);
+        m->ranges[i].history = history_point_decode(d);
+    }
+    uint32_t databases = ((1u << DATABASES_STORED) - 1) & ~(1u << DATABASE_HOLDERS);
+    decoder_require(d, (m->flushed & ~(m->is_delta ? databases : 0)) == 0);
+    decoder_require(d, m->sequence > (m->is_delta ? 1 : 0) && m->sequence <= INT64_MAX);
+    decoder_require(d, has_base(m) == m->is_delta && m->depth == 0);
 }
 
 static void decode_tail(struct decoder *d, struct backup_manifest *m)
 {
     uint8_t stated = m->level;
-    m->origin = (struct backup_origin){0};
-    m->settings = (struct backup_settings){0};
     if (stated < LEVEL_RESTORED_SETTINGS) {
         return;
     }
@@ -144,6 +199,7 @@ enum status backup_manifest_decode(struct bytes bytes,
                                    struct error *error)
 {
     struct decoder d = decoder_of(bytes);
+    memset(m, 0, sizeof *m);
     m->level = decode_u8(&d);
     if (m->level > LEVEL_NEWEST) {
         return error_set(error,
@@ -153,7 +209,8 @@ enum status backup_manifest_decode(struct bytes bytes,
                          LEVEL_NEWEST);
     }
     uint8_t kind = decode_u8(&d);
-    decoder_require(&d, kind <= (m->level >= LEVEL_HOSTS ? KIND_PARTIAL : KIND_RESCUED));
+    decoder_require(&d, kind <= last_kind(m->level));
+    m->is_delta = kind == KIND_DELTA;
     m->is_rescued = kind == KIND_RESCUED;
     m->is_partial = kind == KIND_PARTIAL;
     m->has_catalog = decode_bool(&d);
@@ -165,14 +222,17 @@ enum status backup_manifest_decode(struct bytes bytes,
     decoder_require(&d, m->time_ms <= INT64_MAX);
     decode_ranges(&d, m);
     decode_tail(&d, m);
-    m->doubts.count = m->doubts.size = 0;
+    if (kind >= KIND_FOLLOWED) {
+        decode_followed(&d, m);
+    }
     if (m->is_partial) {
         doubts_decode(&d, &m->doubts);
     }
     if (!backup_manifest_is_whole(m)) {
         decoder_require(&d, !backup_manifest_is_incremental(m));
     } else {
-        decoder_require(&d, m->has_catalog && backup_manifest_slots(m) == SLOT_COUNT);
+        decoder_require(&d,
+                        (m->has_catalog || m->is_delta) && backup_manifest_slots(m) == SLOT_COUNT);
     }
     return decoder_is_done(&d) ? STATUS_OK
                                : error_set(error, STATUS_CORRUPT, "the manifest is invalid");

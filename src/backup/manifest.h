@@ -2,6 +2,7 @@
 #ifndef BACKUP_MANIFEST_H
 #define BACKUP_MANIFEST_H
 
+#include "data/history.h"
 #include "data/row.h"
 #include "evict/settings.h"
 #include "format/partial_cut.h"
@@ -15,6 +16,9 @@ struct backup_range {
     uint64_t operations; /* No version or token of the slots was higher. */
     uint64_t time_ms;    /* the group time */
     struct slot_range slots;
+    /* Only files with a sequence have the rest. */
+    uint16_t group;
+    struct history_point history;
 };
 
 /* These are the settings that hold for a whole cluster. All zeros means that none was ever set. */
@@ -35,20 +39,28 @@ struct backup_origin {
 
 struct backup_manifest {
     uint8_t id[BACKUP_ID_BYTES];   /* random */
-    uint8_t base[BACKUP_ID_BYTES]; /* all zeros unless the backup is incremental */
+    uint8_t base[BACKUP_ID_BYTES]; /* all zeros unless it is incremental or a delta */
     uint8_t cluster[BACKUP_ID_BYTES];
     uint64_t time_ms;
     uint8_t level;    /* A cluster needs this level to hold the records. */
     uint8_t depth;    /* So many backups lie below it in its chain. */
     bool is_rescued;  /* It may lack acknowledged writes, and even slots. */
     bool is_partial;  /* It lacks the groups that had no majority. */
-    bool has_catalog; /* Only such files may lack the metadata group. */
+    bool is_delta;    /* It has only what has changed since its base. */
+    bool has_catalog; /* Only files of these three kinds may lack the metadata group. */
     /* Files from before LEVEL_RESTORED_SETTINGS have zeros in these two. */
     struct backup_origin origin;
     struct backup_settings settings;
     uint32_t range_count;
     struct backup_range ranges[LIMIT_GROUPS]; /* ascending and disjoint */
     struct doubts doubts;                     /* none unless it is partial */
+    /* Only the files of `backup --follow` have the rest. Two of the same cut share their id. */
+    uint64_t sequence; /* of the cut in its directory, from 1 on */
+    uint64_t base_time_ms;
+    uint64_t keys[DATABASES_STORED]; /* of the whole cluster, like the next two */
+    uint64_t bytes;
+    uint64_t catalog_crc;
+    uint32_t flushed; /* A delta empties these databases first, and has all of their keys. */
 };
 
 /* Only a whole backup can be incremental, or the base of one that is. */

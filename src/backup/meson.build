@@ -3,6 +3,8 @@ backup_lib = static_library(
     files(
         'catalog.c',
         'chain.c',
+        'directory.c',
+        'directory_memory.c',
         'feed.c',
         'flush.c',
         'frames.c',

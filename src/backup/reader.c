@@ -55,8 +55,18 @@ enum status backup_reader_open(struct backup_source *source,
                                struct backup_reader **out_reader,
                                struct error *error)
 {
+    struct backup_key_cache cache = {0};
+    return backup_reader_open_cached(source, secret, &cache, out_reader, error);
+}
+
+enum status backup_reader_open_cached(struct backup_source *source,
+                                      struct bytes secret,
+                                      struct backup_key_cache *cache,
+                                      struct backup_reader **out_reader,
+                                      struct error *error)
+{
     struct backup_frames *frames = NULL;
-    enum status s = backup_frames_open(source, secret, &frames, error);
+    enum status s = backup_frames_open(source, secret, cache, &frames, error);
     if (s != STATUS_OK) {
         return explain(source->name, s, error);
     }

@@ -9,8 +9,7 @@
 #ifndef BACKUP_READER_H
 #define BACKUP_READER_H
 
-#include "backup/ports.h"
-#include "backup/tally.h"
+#include "backup/writer.h"
 
 struct backup_reader;
 
@@ -19,6 +18,12 @@ MUST_CHECK enum status backup_reader_open(struct backup_source *source,
                                           struct bytes secret,
                                           struct backup_reader **out_reader,
                                           struct error *error);
+/* Does the same, but quickly for a file whose master key is in the cache. */
+MUST_CHECK enum status backup_reader_open_cached(struct backup_source *source,
+                                                 struct bytes secret,
+                                                 struct backup_key_cache *cache,
+                                                 struct backup_reader **out_reader,
+                                                 struct error *error);
 /* The reader may be NULL. */
 void backup_reader_close(struct backup_reader *r);
 

@@ -230,7 +230,7 @@ static enum status write_manifest(struct take *t)
     }
     for (uint32_t i = 0; i < m->range_count; i++) {
         const struct cut_summary *g = &t->groups[i];
-        m->ranges[i] = (struct backup_range){g->operations, g->time_ms, g->slots};
+        m->ranges[i] = (struct backup_range){g->operations, g->time_ms, .slots = g->slots};
         m->time_ms = MAX(m->time_ms, g->time_ms);
         m->level = (uint8_t)MAX(m->level, g->level);
         t->bytes_total += g->bytes;
@@ -520,6 +520,11 @@ enum status backup_take(struct client_link *link,
         return error_set(&link->error,
                          STATUS_INVALID,
                          "the file of --since comes from a rescue; take a full backup");
+    }
+    if (options->base != NULL && options->base->is_delta) {
+        return error_set(&link->error,
+                         STATUS_INVALID,
+                         "the file of --since is a delta; name a full or an incremental backup");
     }
     if (options->base != NULL && options->base->is_partial) {
         return error_set(&link->error,

@@ -82,10 +82,16 @@ static const char *admit_key(struct backup_tally *t,
     if (r->kind == BACKUP_UNCHANGED && !backup_manifest_is_incremental(m)) {
         return "refers to a base, but there is none";
     }
+    if ((r->kind == BACKUP_DELETED || r->kind == BACKUP_PATCH) &&
+        (!m->is_delta || (m->flushed & 1u << r->key.database) != 0)) {
+        return "changes a key that no base can have";
+    }
     t->has_key = true;
     t->position = position;
     t->name_size = bytes_copy(t->name, r->key.name).size;
-    t->pages_due = r->object.extent.count;
+    t->pages_due = r->kind == BACKUP_PATCH ? r->number : r->object.extent.count;
+    t->page_first = 0;
+    t->page_end = r->kind == BACKUP_PATCH ? r->object.extent.count : 0;
     return NULL;
 }
 
@@ -93,10 +99,14 @@ static const char *admit(struct backup_tally *t,
                          const struct backup_manifest *m,
                          const struct backup_record *r)
 {
-    if (r->kind == BACKUP_PAGE) {
-        if (t->pages_due == 0) {
+    if (r->kind == BACKUP_PAGE || r->kind == BACKUP_PATCH_PAGE) {
+        if (t->pages_due == 0 || (r->kind == BACKUP_PATCH_PAGE) != (t->page_end > 0)) {
             return "is a page of no object";
         }
+        if (t->page_end > 0 && (r->number < t->page_first || r->number >= t->page_end)) {
+            return "is a page that is out of order";
+        }
+        t->page_first = r->number + 1;
         t->pages_due--;
         return NULL;
     }

@@ -6,7 +6,7 @@
 #include "format/backup_record.h"
 
 struct backup_counts {
-    uint64_t keys[DATABASES_STORED];   /* including those that are unchanged or have expired */
+    uint64_t keys[DATABASES_STORED];   /* including those that are unchanged, deleted or expired */
     uint64_t records[BACKUP_KIND_END]; /* by kind */
     uint64_t bytes;                    /* of all records, uncompressed */
     uint64_t znodes;
@@ -30,6 +30,9 @@ void backup_counts_append(struct buf *out, const struct backup_counts *c);
 struct backup_tally {
     struct backup_counts counts;
     uint64_t pages_due; /* The last object still lacks so many pages. */
+    /* If it is a patch, its next page has a number in this range. Otherwise the end is 0. */
+    uint32_t page_first;
+    uint32_t page_end;
     /* The rest describes the last key, if there is one. */
     bool has_key;
     uint64_t position; /* its database and place in one number */

@@ -11,6 +11,16 @@
 
 #define BACKUP_SALT_BYTES 32u
 
+/*
+ * Deltas are too many to run scrypt for each, so their keys come from a shared master key. This has
+ * the last one that was derived. It begins as all zeros, and serves only one secret.
+ */
+struct backup_key_cache {
+    uint8_t cost;
+    uint8_t salt[BACKUP_SALT_BYTES / 2];
+    uint8_t key[32];
+};
+
 struct backup_writer_config {
     struct backup_sink *sink;
     struct bytes secret; /* Unless it is empty, the file is encrypted. */
@@ -18,6 +28,7 @@ struct backup_writer_config {
         salt[BACKUP_SALT_BYTES]; /* It must be random and new for each file, also a plain one. */
     size_t block_bytes;          /* Tests ask for small blocks. 0 stands for the most, 1 MiB. */
     bool has_cheap_key;          /* Tests save the time that makes a secret hard to guess. */
+    struct backup_key_cache *key_cache; /* NULL unless the file is to share a master key */
 };
 
 struct backup_writer;

@@ -19,6 +19,11 @@ enum backup_kind {
     BACKUP_SCRIPT = 4,    /* the text of one script */
     BACKUP_LIBRARIES = 5, /* all libraries, as the metadata group stores them */
     BACKUP_USERS = 6,     /* all users, likewise, but never as a patch */
+    /* Only deltas have the rest. */
+    BACKUP_DELETED = 7, /* The base need not have the key. */
+    /* The object keeps its pages below extent.count, except for the `number` that follow. */
+    BACKUP_PATCH = 8,
+    BACKUP_PATCH_PAGE = 9, /* Their numbers ascend. */
     BACKUP_KIND_END
 };
 
@@ -30,14 +35,16 @@ struct backup_key {
 /* A record borrows from the bytes that it was decoded from. */
 struct backup_record {
     enum backup_kind kind;
-    struct backup_key key; /* OBJECT and UNCHANGED */
-    struct object object;  /* likewise; of its extent, only the count is kept */
+    struct backup_key key; /* see backup_has_key */
+    struct object object;  /* likewise, but for DELETED; of its extent, only the count is kept */
     struct bytes bytes;    /* all other kinds */
+    uint32_t number;       /* PATCH and PATCH_PAGE */
 };
 
 static inline bool backup_has_key(enum backup_kind kind)
 {
-    return kind == BACKUP_OBJECT || kind == BACKUP_UNCHANGED;
+    return kind == BACKUP_OBJECT || kind == BACKUP_UNCHANGED || kind == BACKUP_DELETED ||
+           kind == BACKUP_PATCH;
 }
 
 /* Orders keys like their rows: by database, place and name. */

@@ -30,8 +30,11 @@ void cut_summary_append(struct buf *out, const struct cut_summary *summary)
         buf_append_u64(out, summary->keys[i]);
     }
     /* An older tool refuses the longer form, and so never leaves the tree out (ZK-19). */
-    if (summary->keys[DATABASE_ZNODES] > 0) {
+    if (summary->keys[DATABASE_ZNODES] > 0 || summary->history.offset > 0) {
         buf_append_u64(out, summary->keys[DATABASE_ZNODES]);
+    }
+    if (summary->history.offset > 0) {
+        history_point_append(out, summary->history);
     }
 }
 
@@ -49,7 +52,11 @@ struct cut_summary cut_summary_decode(struct decoder *d)
     }
     if (d->rest.size > 0) {
         summary.keys[DATABASE_ZNODES] = decode_u64(d);
-        decoder_require(d, summary.keys[DATABASE_ZNODES] > 0);
+        decoder_require(d, summary.keys[DATABASE_ZNODES] > 0 || d->rest.size > 0);
+    }
+    if (d->rest.size > 0) {
+        summary.history = history_point_decode(d);
+        decoder_require(d, summary.history.offset > 0);
     }
     decoder_require(d, summary.slots.first < summary.slots.end && summary.slots.end <= SLOT_COUNT);
     return summary;
@@ -73,6 +80,26 @@ static struct cut_position position_decode(struct decoder *d)
     return at;
 }
 
+void cut_key_append(struct buf *out, const struct cut_key *key)
+{
+    buf_append_sized(out, key->name);
+    buf_append_u8(out, key->is_patch);
+    if (key->is_patch) {
+        buf_append_sized(out, key->pages);
+    }
+}
+
+struct cut_key cut_key_decode(struct decoder *d)
+{
+    struct cut_key key = {.name = decode_sized(d)};
+    key.is_patch = decode_bool(d);
+    if (key.is_patch) {
+        key.pages = decode_sized(d);
+    }
+    decoder_require(d, key.name.size <= LIMIT_KEY_BYTES && key.pages.size % sizeof(uint32_t) == 0);
+    return key;
+}
+
 void cut_request_append(struct buf *out, const struct cut_request *request)
 {
     cut_name_append(out, &request->name);
@@ -80,6 +107,10 @@ void cut_request_append(struct buf *out, const struct cut_request *request)
     buf_append_u64(out, request->unchanged);
     buf_append_u32(out, request->bytes);
     position_append(out, &request->at);
+    if (request->subject != CUT_DATABASE) {
+        buf_append_u8(out, (uint8_t)request->subject);
+        buf_append_sized(out, request->selection);
+    }
 }
 
 bool cut_request_read(struct bytes bytes, struct cut_request *out_request)
@@ -90,6 +121,13 @@ bool cut_request_read(struct bytes bytes, struct cut_request *out_request)
     r.unchanged = decode_u64(&d);
     r.bytes = decode_u32(&d);
     r.at = position_decode(&d);
+    if (d.rest.size > 0) {
+        r.subject = (enum cut_subject)decode_u8(&d);
+        r.selection = decode_sized(&d);
+        decoder_require(&d, r.subject == CUT_HISTORY || r.subject == CUT_KEYS);
+        decoder_require(&d, r.selection.size <= CUT_SELECTION_BYTES_MAX && r.unchanged == 0);
+        decoder_require(&d, r.at.key.size <= HISTORY_POINT_BYTES);
+    }
     *out_request = r;
     return decoder_is_done(&d) && database_has_rows(r.database) && r.bytes > 0 &&
            r.bytes <= CUT_CHUNK_BYTES_MAX;
@@ -114,10 +152,11 @@ bool cut_pull_read(struct bytes bytes, struct cut_pull *out_pull)
     p.number = decode_u64(&d);
     p.sections = d.rest;
     decoder_require(&d, p.backup != 0 && (p.number == 0) == (p.sections.size > 0));
+    decoder_require(&d, p.sections.size <= CUT_DOWNLOAD_BYTES_MAX);
     for (unsigned count = 0; d.rest.size > 0 && count < CUT_SECTIONS_MAX; count++) {
         struct cut_request r;
         bool is_good = cut_request_read(decode_sized(&d), &r) && r.name.backup == p.backup;
-        /* Only the first section can have been begun, which also bounds the size of a pull. */
+        /* Only the first section can have been begun. */
         decoder_require(&d, is_good && (count == 0 || r.at.key.size == 0));
     }
     *out_pull = p;

@@ -4,6 +4,7 @@
 #define FORMAT_CUT_MESSAGE_H
 
 #include "base/codec.h"
+#include "data/history.h"
 #include "format/backup_record.h"
 
 #define CUT_CHUNK_BYTES_MAX (1u * MIB)
@@ -12,6 +13,8 @@
 
 /* This key of the metadata group has the wall time at which the last good backup ended. */
 #define LAST_BACKUP_KEY "backup"
+/* This one has that of the last file of `backup --follow`, a space, and its interval in ms. */
+#define LAST_DELTA_KEY "delta"
 
 /* A backup may need several attempts at its cut. This tells their states apart. */
 struct cut_name {
@@ -33,6 +36,7 @@ struct cut_summary {
     uint64_t time_ms;
     uint64_t bytes; /* of the keys that are counted by band */
     uint64_t keys[DATABASES_STORED];
+    struct history_point history; /* its end, or all zeros if it is off */
     struct slot_range slots;
     uint8_t level;
 };
@@ -48,6 +52,30 @@ struct cut_position {
     bool has_key;
 };
 
+/* These numbers are sent. With the last two, the key of a position is opaque. */
+enum cut_subject {
+    CUT_DATABASE, /* all of its keys */
+    /*
+     * From LEVEL_HISTORY: the records of the history behind the point that is the selection,
+     * without values. There are none if the history lacks that point.
+     */
+    CUT_HISTORY,
+    CUT_KEYS, /* likewise: a delta's records for the selection, which is a list of cut_key */
+};
+
+/* A selection travels between nodes in one message, and those of a download in one command. */
+#define CUT_SELECTION_BYTES_MAX (896u * KIB)
+#define CUT_DOWNLOAD_BYTES_MAX (4u * MIB)
+
+struct cut_key {
+    struct bytes name;
+    struct bytes pages; /* of a patch: ascending numbers of 4 bytes, perhaps beyond the object */
+    bool is_patch;
+};
+
+void cut_key_append(struct buf *out, const struct cut_key *key);
+struct cut_key cut_key_decode(struct decoder *d);
+
 /* The chunk follows from the request and the state alone, so any replica can send any piece. */
 struct cut_request {
     struct cut_name name;
@@ -55,6 +83,8 @@ struct cut_request {
     struct cut_position at;
     uint32_t bytes; /* A chunk ends once it stands for so many bytes of rows. */
     uint8_t database;
+    enum cut_subject subject;
+    struct bytes selection;
 };
 
 void cut_request_append(struct buf *out, const struct cut_request *request);

@@ -117,7 +117,7 @@ static enum status include(struct rescue *r,
     }
     if (s == STATUS_OK && slots.end > 0) {
         m->ranges[m->range_count++] =
-            (struct backup_range){state->operations, state->time_ms, slots};
+            (struct backup_range){state->operations, state->time_ms, .slots = slots};
     }
     m->time_ms = MAX(m->time_ms, state->time_ms);
     m->level = (uint8_t)MAX(m->level, state->level);

@@ -8,6 +8,7 @@ verbs_lib = static_library(
         'doctor.c',
         'export.c',
         'files/descriptor.c',
+        'files/directory.c',
         'files/input.c',
         'files/key_file.c',
         'files/mapping.c',

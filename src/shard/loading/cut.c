@@ -39,6 +39,7 @@ enum status shard_cut_apply(struct shard *s, const struct command_call *call)
                  .group = s->options.group},
         .operations = s->state.operations,
         .time_ms = s->state.time_ms,
+        .history = history_end(&s->state.history),
         .slots = s->state.range,
         .level = (uint8_t)s->state.level,
     };

@@ -27,8 +27,6 @@
 #define OWN_DESCRIPTORS "/proc/self/fd"
 /* One large sync at the end would stall the log of a node on the same disk. */
 #define WRITE_BACK_BYTES (512u * KIB)
-/* Packing a larger block would keep a core from a node on the same machine for milliseconds. */
-#define BLOCK_BYTES (256u * KIB)
 /* No event says that a pipe has become empty. */
 #define PIPE_POLL_MS 10
 /* A reader that cannot store the last bytes gets this long to fail. */
@@ -43,7 +41,7 @@ struct output {
     uint64_t written_back;
     struct stat earlier; /* of what had the name before, or all zeros */
     bool has_hidden_name;
-    char hidden_name[sizeof ".dougong-partial-0123456789abcdef"];
+    char hidden_name[sizeof OUTPUT_HIDDEN_PREFIX "0123456789abcdef"];
     const char *final_name; /* It lies in `path`. */
     char path[PATH_MAX];
 };
@@ -109,7 +107,8 @@ static void create_file(struct output *o)
 {
     uint64_t number = 0;
     draw(&number, sizeof number);
-    (void)snprintf(o->hidden_name, sizeof o->hidden_name, ".dougong-partial-%016" PRIx64, number);
+    (void)
+        snprintf(o->hidden_name, sizeof o->hidden_name, OUTPUT_HIDDEN_PREFIX "%016" PRIx64, number);
     if (access(OWN_DESCRIPTORS, X_OK) == 0) {
         o->fd = openat(o->directory, ".", O_TMPFILE | O_WRONLY | O_CLOEXEC, MODE);
     }
@@ -175,7 +174,7 @@ struct backup_writer *output_create_writer(struct output *o, struct bytes secret
 {
     struct backup_writer_config config = {.sink = &o->sink,
                                           .secret = secret,
-                                          .block_bytes = BLOCK_BYTES};
+                                          .block_bytes = OUTPUT_BLOCK_BYTES};
     draw(config.salt, sizeof config.salt);
     return backup_writer_create(&config);
 }

@@ -8,6 +8,11 @@
 
 #include "backup/writer.h"
 
+/* A process that is killed can leave a file whose name begins like this. */
+#define OUTPUT_HIDDEN_PREFIX ".dougong-partial-"
+/* Packing a larger block would keep a core from a node on the same machine for milliseconds. */
+#define OUTPUT_BLOCK_BYTES (256u * KIB)
+
 struct output;
 
 MUST_CHECK enum status output_open(const char *path, struct output **out, struct error *error);
