@@ -9,9 +9,12 @@
 
 #define CHECK_BUDGET 40000000u
 
-void history_init(struct history *h, struct world *world, unsigned keys, unsigned expiring_keys)
+void history_init(struct key_histories *h,
+                  struct world *world,
+                  unsigned keys,
+                  unsigned expiring_keys)
 {
-    *h = (struct history){.world = world, .key_count = keys + expiring_keys};
+    *h = (struct key_histories){.world = world, .key_count = keys + expiring_keys};
     ensure(h->key_count <= HISTORY_KEYS_MAX);
     for (unsigned i = 0; i < h->key_count; i++) {
         struct history_key *key = &h->keys[i];
@@ -22,13 +25,13 @@ void history_init(struct history *h, struct world *world, unsigned keys, unsigne
     }
 }
 
-void history_deinit(struct history *h)
+void history_deinit(struct key_histories *h)
 {
     for (unsigned i = 0; i < h->key_count; i++) {
         mem_free(h->keys[i].operations);
         mem_free(h->keys[i].is_void);
     }
-    *h = (struct history){0};
+    *h = (struct key_histories){0};
 }
 
 size_t history_add(struct history_key *key, const struct linear_operation *op)
@@ -43,7 +46,7 @@ size_t history_add(struct history_key *key, const struct linear_operation *op)
     return key->count++;
 }
 
-void history_note_eviction(struct history *h, struct bytes name)
+void history_note_eviction(struct key_histories *h, struct bytes name)
 {
     const struct linear_operation deletion = {
         .session = UINT32_MAX,
@@ -73,7 +76,7 @@ static void drop_void(struct history_key *key)
     key->count = kept;
 }
 
-static void check_linear(struct history *h, struct history_key *key, struct buf *out_report)
+static void check_linear(struct key_histories *h, struct history_key *key, struct buf *out_report)
 {
     size_t at = out_report->size;
     buf_printf(out_report, "%s, %zu operations:\n", key->name, key->count);
@@ -90,7 +93,7 @@ static void check_linear(struct history *h, struct history_key *key, struct buf 
                                           : "not linearizable");
 }
 
-void history_check(struct history *h, struct buf *out_report)
+void history_check(struct key_histories *h, struct buf *out_report)
 {
     for (unsigned i = 0; i < h->key_count; i++) {
         struct history_key *key = &h->keys[i];

@@ -22,7 +22,7 @@ struct history_key {
     size_t capacity;
 };
 
-struct history {
+struct key_histories {
     struct world *world;
     struct history_key keys[HISTORY_KEYS_MAX];
     unsigned key_count;
@@ -30,13 +30,16 @@ struct history {
 };
 
 /* The expiring keys come last. */
-void history_init(struct history *h, struct world *world, unsigned keys, unsigned expiring_keys);
-void history_deinit(struct history *h);
+void history_init(struct key_histories *h,
+                  struct world *world,
+                  unsigned keys,
+                  unsigned expiring_keys);
+void history_deinit(struct key_histories *h);
 /* Adds an operation that has no outcome yet. Returns its index among the key's operations. */
 size_t history_add(struct history_key *key, const struct linear_operation *op);
 /* Adds a DEL that takes effect just now, if there is a key of that name. */
-void history_note_eviction(struct history *h, struct bytes name);
+void history_note_eviction(struct key_histories *h, struct bytes name);
 /* Checks all keys, once, at the end. A violation fails the run and is explained in out_report. */
-void history_check(struct history *h, struct buf *out_report);
+void history_check(struct key_histories *h, struct buf *out_report);
 
 #endif

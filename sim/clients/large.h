@@ -19,7 +19,7 @@ struct large {
     uint64_t faults_last;  /* the fault count at the last one */
     /* private */
     struct prng prng;
-    struct history history;
+    struct key_histories history;
     struct large_client *clients;
     int64_t value_next;
     uint32_t session_next;

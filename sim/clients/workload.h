@@ -41,7 +41,7 @@ struct workload {
     struct world *world;
     struct sim_network *network;
     struct workload_options options;
-    struct history history;
+    struct key_histories history;
     struct order order;
     struct scripts scripts;          /* shared with the other kinds of clients */
     struct workload_client *clients; /* the last one reads all keys at the end */
