@@ -34,7 +34,7 @@ void history_deinit(struct key_histories *h)
     *h = (struct key_histories){0};
 }
 
-size_t history_add(struct history_key *key, const struct linear_operation *op)
+size_t history_key_add(struct history_key *key, const struct linear_operation *op)
 {
     if (key->count == key->capacity) {
         key->capacity = key->capacity > 0 ? key->capacity * 2 : 64;
@@ -57,7 +57,7 @@ void history_note_eviction(struct key_histories *h, struct bytes name)
     };
     for (unsigned i = 0; i < h->key_count; i++) {
         if (bytes_equal_text(name, h->keys[i].name)) {
-            (void)history_add(&h->keys[i], &deletion);
+            (void)history_key_add(&h->keys[i], &deletion);
         }
     }
 }

@@ -36,7 +36,7 @@ void history_init(struct key_histories *h,
                   unsigned expiring_keys);
 void history_deinit(struct key_histories *h);
 /* Adds an operation that has no outcome yet. Returns its index among the key's operations. */
-size_t history_add(struct history_key *key, const struct linear_operation *op);
+size_t history_key_add(struct history_key *key, const struct linear_operation *op);
 /* Adds a DEL that takes effect just now, if there is a key of that name. */
 void history_note_eviction(struct key_histories *h, struct bytes name);
 /* Checks all keys, once, at the end. A violation fails the run and is explained in out_report. */

@@ -85,7 +85,7 @@ static const struct linear_operation *remember(struct workload_client *c,
         op.argument.type = is_integer ? LINEAR_INTEGER : LINEAR_TEXT;
         op.argument.number = is_integer ? number * 1000 : number;
     }
-    size_t operation = history_add(key, &op);
+    size_t operation = history_key_add(key, &op);
     p->keys[p->key_count].key = key_index;
     p->keys[p->key_count].operation = operation;
     p->key_count++;

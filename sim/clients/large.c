@@ -60,7 +60,7 @@ static void remember(struct large_client *c, enum linear_kind kind, int64_t numb
         .return_us = LINEAR_UNKNOWN,
         .argument = {.type = LINEAR_TEXT, .number = number},
     };
-    c->operation = history_add(&l->history.keys[c->key], &op);
+    c->operation = history_key_add(&l->history.keys[c->key], &op);
     c->is_waiting = true;
 }
 

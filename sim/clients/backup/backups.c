@@ -178,7 +178,7 @@ static struct start note_start(struct backups *b)
                                     .kind = LINEAR_GET,
                                     .call_us = s.us};
     for (unsigned i = 0; i < w->options.keys; i++) {
-        s.reads[i] = history_add(&w->history.keys[i], &read);
+        s.reads[i] = history_key_add(&w->history.keys[i], &read);
         w->history.keys[i].is_void[s.reads[i]] = true;
     }
     return s;
