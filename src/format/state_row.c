@@ -196,7 +196,8 @@ static bool decode_databases(struct decoder *in, uint8_t count, struct state_row
             d.sorted_to = decode_u64(in);
             mask = decode_u64(in);
         }
-        if (number < next || !database_has_rows(number) || is_untouched(&d) ||
+        bool is_staged = number == DATABASE_STAGED && row->level >= LEVEL_HISTORY && d.keys == 0;
+        if (number < next || !(database_has_rows(number) || is_staged) || is_untouched(&d) ||
             !decode_bands(in, mask, &d) || (d.epoch == 0 && d.flushed_at > 0) ||
             d.chore_first > d.chore_end || (row->level >= LEVEL_SPLITS && !decode_sizes(in, &d))) {
             return false;

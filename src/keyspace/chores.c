@@ -145,7 +145,8 @@ void chores_sweep(struct view_local *v,
                   const struct object *old,
                   const struct object *new)
 {
-    if (stream_needs_chore(new) && (old == NULL || !stream_needs_chore(old))) {
+    if (stream_needs_chore(new) && !local_is_standby(v) &&
+        (old == NULL || !stream_needs_chore(old) || old->version <= *v->copied_to)) {
         local_database(v)->garbage++; /* Only chores with garbage go on when the disks are full. */
         enqueue(v, CHORE_SWEEP, key);
     }

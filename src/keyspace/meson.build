@@ -29,6 +29,7 @@ keyspace_lib = static_library(
         'verify.c',
         'view.c',
         'view_local.c',
+        'view_local_kept.c',
         'view_local_pages.c',
         'view_recorded.c',
         'worktable.c',

@@ -46,15 +46,6 @@ static uint32_t hash_of(const struct view_local *v, struct bytes key)
     return row_key_hash(key) + v->space.database * DELETIONS_DATABASE_STEP;
 }
 
-/*
- * A long read would replace the whole cache with pages that it needs once. It may hold them itself,
- * because a page that has changed since its start is among the kept rows (STEP-3).
- */
-static bool is_passing(const struct view_local *v)
-{
-    return v->base.is_passing && v->is_keeping && v->operations == NULL;
-}
-
 enum status local_row(struct view_local *v, struct bytes row_key, struct blob **out_row)
 {
     struct omap_item item;
@@ -66,8 +57,8 @@ enum status local_row(struct view_local *v, struct bytes row_key, struct blob **
     if (v->looked_up != NULL) {
         store_fetch_add(v->looked_up, row_key);
     }
-    enum status s = is_passing(v) ? store_peek(v->store, row_key, out_row)
-                                  : store_get(v->store, row_key, out_row);
+    enum status s = local_is_passing(v) ? store_peek(v->store, row_key, out_row)
+                                        : store_get(v->store, row_key, out_row);
     if (s == STATUS_NOT_CACHED && v->is_keeping) {
         if (v->missed_first.size == 0) {
             buf_append_bytes(&v->missed_first, row_key);
@@ -283,7 +274,7 @@ enum status view_local_hide_fields(struct view_local *v, struct bytes key)
     struct object old;
     enum status s = view_local_find(v, key, &old);
     if (s == STATUS_OK && object_has_due_fields(&old, v->now_ms) &&
-        !object_is_expired(&old, v->now_ms)) {
+        !object_is_expired(&old, v->now_ms) && !local_is_standby(v)) {
         struct object new = old;
         new.fields.horizon_ms = v->now_ms;
         new.version = ++*v->operations;
@@ -342,7 +333,7 @@ static enum status local_get(struct view *view, struct bytes key, struct object 
         return meet_locked(v);
     }
     if (has_expired) {
-        if (v->operations != NULL) {
+        if (v->operations != NULL && !local_is_standby(v)) {
             /* All replicas get here with the same entry and time, so all of them delete the key. */
             reached("shard: expired key deleted");
             (*v->operations)++;
@@ -355,8 +346,10 @@ static enum status local_get(struct view *view, struct bytes key, struct object 
     if (is_due(v, &object)) {
         return need_expiry(v, key);
     }
-    if (expiry_has_come(object.fields.first_ms, v->fields_ms) &&
-        (s = meet_fields(v, key, &object)) != STATUS_OK) {
+    if (object.fields.count > 0 && local_is_standby(v)) {
+        object_hide_due_fields(&object, MAX(v->now_ms, v->wall_ms));
+    } else if (expiry_has_come(object.fields.first_ms, v->fields_ms) &&
+               (s = meet_fields(v, key, &object)) != STATUS_OK) {
         return s;
     }
     pin_large(v);
@@ -395,6 +388,26 @@ void view_local_create(struct view_local *v, struct bytes key, const struct obje
     set_row_key(v, key);
     put_row(v, key, NULL, &created);
     view_tell(&v->base, (struct touch){TOUCH_CREATED, v->space.database, key, &created});
+}
+
+void view_local_replace(struct view_local *v, struct bytes key, const struct object *object)
+{
+    struct object old;
+    enum status s = view_local_find(v, key, &old);
+    ensure(s != STATUS_NOT_CACHED);
+    if (s == STATUS_OK && object == NULL) {
+        ++*v->operations;
+        deletions_note(v->deletions, hash_of(v, key), old.version);
+        remove_row(v, key, &old, TOUCH_DELETED);
+    } else if (s == STATUS_OK) {
+        struct object row = *object;
+        row.version = ++*v->operations;
+        row.created_version = old.created_version;
+        put_row(v, key, &old, &row);
+        view_tell(&v->base, (struct touch){TOUCH_CHANGED, v->space.database, key, &row});
+    } else if (object != NULL) {
+        view_local_create(v, key, object);
+    }
 }
 
 static void local_know_absent(struct view *view, struct bytes key)
@@ -615,6 +628,18 @@ static void local_flush(struct view *view)
     }
 }
 
+void view_local_drop_staged(struct view_local *v)
+{
+    struct database *d = &v->databases[DATABASE_STAGED];
+    if (d->garbage > 0) {
+        local_select(&v->base, DATABASE_STAGED);
+        drop_rows(v, ROW_KIND_PAGE);
+        v->stats->databases_flushed++;
+        store_write_back_soon(v->store);
+        *d = (struct database){.epoch = d->epoch + 1};
+    }
+}
+
 static void local_damaged(struct view *view)
 {
     local_of(view)->damage = STATUS_CORRUPT;
@@ -639,6 +664,8 @@ static const struct view_ops local_ops = {
 void view_local_init(struct view_local *v, struct store *store, struct database *databases)
 {
     *v = (struct view_local){.base.ops = &local_ops, .store = store, .databases = databases};
+    static const uint64_t none = 0;
+    v->copied_to = &none;
     v->base.execution = &v->execution;
     v->execution.work_max = UINT64_MAX;
     buf_init(&v->missed_first, ROW_KEY_BYTES_MAX);
@@ -691,69 +718,6 @@ void view_local_begin(struct view_local *v,
     if (v->spared.count > 0) {
         omap_deinit(&v->spared);
     }
-}
-
-static void forget_missed(struct view_local *v)
-{
-    omap_deinit(&v->missed);
-    buf_clear(&v->missed_first, 0);
-}
-
-void view_local_set_keeping(struct view_local *v, bool is_keeping)
-{
-    omap_deinit(&v->kept);
-    omap_deinit(&v->kept_extents);
-    omap_deinit(&v->passing);
-    forget_missed(v);
-    v->kept_page_bytes = 0;
-    v->needed = 0;
-    v->is_keeping = is_keeping;
-    v->is_outdated = false;
-    v->is_known = false;
-}
-
-bool view_local_keep(struct view_local *v, uint8_t database, struct bytes key)
-{
-    struct object object;
-    local_select(&v->base, database);
-    enum status s = view_local_find(v, key, &object);
-    if (s == STATUS_OK && v->is_keeping && object_has_pages(&object)) {
-        omap_put(&v->kept_extents, extent_id_bytes(&object.extent.id), NULL);
-        v->needed |= 1u << database;
-    }
-    v->needed |= s == STATUS_NOT_CACHED ? 1u << database : 0;
-    return s != STATUS_NOT_CACHED;
-}
-
-void view_local_take_missed(struct view_local *v, struct store_fetch *fetch)
-{
-    const struct omap_node *at = NULL;
-    struct omap_item item;
-    fetch->is_seek = v->is_range;
-    if (v->is_range) {
-        v->is_range = false;
-        fetch->same_bytes = ROW_KEY_SPACE_BYTES;
-        fetch->rows_wanted = v->base.range_keys + 1;
-        store_fetch_add(fetch, buf_bytes(&v->row_key));
-        return;
-    }
-    if (v->missed.count == 0) {
-        return;
-    }
-    fetch->is_once = is_passing(v);
-    store_fetch_add(fetch, buf_bytes(&v->missed_first));
-    omap_remove(&v->missed, buf_bytes(&v->missed_first));
-    while (omap_next(&v->missed, &at, &item)) {
-        store_fetch_add(fetch, item.key);
-    }
-    forget_missed(v);
-}
-
-void view_local_take_fetched(struct view_local *v, struct store_fetch *fetch)
-{
-    omap_deinit(&v->passing);
-    v->passing = fetch->rows;
-    omap_init(&fetch->rows);
 }
 
 enum status view_local_has_expired(struct view_local *v, struct bytes key, bool *out_has)

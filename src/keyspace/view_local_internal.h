@@ -14,6 +14,20 @@ static inline struct database *local_database(const struct view_local *v)
     return &v->databases[v->space.database];
 }
 
+static inline bool local_is_standby(const struct view_local *v)
+{
+    return *v->copied_to == VERSION_UNKNOWN;
+}
+
+/*
+ * A long read would replace the whole cache with pages that it needs once. It may hold them itself,
+ * because a page that has changed since its start is among the kept rows (STEP-3).
+ */
+static inline bool local_is_passing(const struct view_local *v)
+{
+    return v->base.is_passing && v->is_keeping && v->operations == NULL;
+}
+
 /* ---- view_local.c ---------------------------------------------------------------------------- */
 
 /* Empties and returns v->row_key. All who change it begin with this (DATA-6). */

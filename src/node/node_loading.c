@@ -58,6 +58,12 @@ static void update_hold(struct node *node)
     }
 }
 
+static bool needs_help(const struct node *node, const struct loading_state *load)
+{
+    return loading_is_unsettled(load) ||
+           (loading_takes_deltas(load) && map_planned(node->cluster.map) != NULL);
+}
+
 void node_loading_flush(struct node *node)
 {
     if (node->server.holds_clients && node->cluster.state == NODE_STATE_RUNNING &&
@@ -65,7 +71,7 @@ void node_loading_flush(struct node *node)
         update_hold(node);
     }
     const struct shard *shard = node->groups[NODE_GROUP_METADATA].shard;
-    if (shard != NULL && loading_is_unsettled(shard_loading_state(shard)) &&
+    if (shard != NULL && needs_help(node, shard_loading_state(shard)) &&
         node->cluster.state == NODE_STATE_RUNNING && node->cluster.level >= LEVEL_BACKUP &&
         replica_is_leader(node->groups[NODE_GROUP_METADATA].replica)) {
         catalog_settle_load(node->catalog);

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/level.h"
 #include "protocol/resp_writer.h"
+#include "shard/standby/standby.h"
 #include "shard/txn/internal.h"
 #include "snapshot/snapshots.h"
 
@@ -16,6 +17,7 @@ void shard_view_init(struct shard *s, struct view_local *v, struct database *dat
     v->deletions = s->state.deletions;
     v->stats = s->stats;
     v->execution.expired_fields = &s->stats->expired_subkeys;
+    v->copied_to = &s->state.load.copied_to;
     v->has_lock = shard_has_lock;
     v->holders = shard_holders;
     v->owner = s;
@@ -63,6 +65,9 @@ void shard_flush(struct shard *s)
     script_queue_flush(s);
     admission_flush(s);
     shard_split_flush(s);
+    if (standby_holds(s)) {
+        standby_propose(s);
+    }
     cut_hold_flush(s);
     drain_flush(s);
     if (!shard_propose(s)) {

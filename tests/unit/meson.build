@@ -194,6 +194,7 @@ unit_tests = {
         'shard_reads',
         'shard_recovery',
         'shard_split',
+        'shard_standby',
         'shard_state',
         'shard_steps',
         'shard_turn',

@@ -116,6 +116,8 @@ static const char *const help_lines[] = {
     "LOAD STATE",
     "FILL <key> <head> <records>",
     "    Return how far the groups are, and give one records, for `dougong restore`.",
+    "STANDBY (BEGIN | STORE | COMMIT | STATE) ...",
+    "    Stage a delta and have all groups apply it, for `dougong restore`.",
     "CATALOG (STATE | READ | SETTINGS | SCRIPTS <cursor> | STORE <kind> <bytes>)",
     "    Give or take users, libraries and scripts, for `dougong backup` and `restore`.",
     "ZNODES <key> <step>",
@@ -338,13 +340,30 @@ static const struct command dougong_subcommands[] = {
                    3,
                    "request",
                    "Returns records of a frozen group"),
-    DOUGONG_BACKUP("load",
-                   PREPARE_LOAD,
-                   AUDIT_ALWAYS,
-                   -3,
-                   "<BEGIN id [floor:int [time:time]] | END id [lock-delay:int] | ABORT [id] "
-                   "| FLUSH number:int [ZNODES] | OPEN | DELAY ms:int | STATE>",
-                   "Closes an empty cluster to other clients, or opens it again"),
+    DOUGONG_BACKUP(
+        "load",
+        PREPARE_LOAD,
+        AUDIT_ALWAYS,
+        -3,
+        "<BEGIN id [floor:int [time:time [DELTAS]]] | END id [lock-delay:int] | ABORT [id] "
+        "| FLUSH number:int [ZNODES] | OPEN | DELAY ms:int | STATE>",
+        "Closes an empty cluster to other clients, or opens it again"),
+    {
+        .name = "standby",
+        SUBCOMMAND,
+        .handler = command_reply_prepared,
+        .preparation = PREPARE_STANDBY,
+        .secrets = SECRETS_RECORDS,
+        .audit = AUDIT_SERVE,
+        .level = LEVEL_HISTORY,
+        .arity = -3,
+        .syntax = "<BEGIN id from to time:time floor:int flushed:int [SERVE] "
+                  "| STORE attempt:int kind bytes | COMMIT id attempt:int bytes:int | STATE>",
+        .flags = COMMAND_PREPARED | COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI |
+                 COMMAND_SKIP_MONITOR | COMMAND_SKIP_SLOWLOG,
+        .complexity = "O(N) where N is the size of the delta",
+        .summary = "Takes a loading cluster from one moment of its source to the next",
+    },
     {
         .name = "fill",
         LOADING_COMMAND,

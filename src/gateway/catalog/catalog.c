@@ -39,6 +39,7 @@ static const struct {
     [PREPARE_PULL] = {catalog_pull, true},
     [PREPARE_RECORDS] = {catalog_records, true},
     [PREPARE_LOAD] = {catalog_load, true},
+    [PREPARE_STANDBY] = {catalog_standby, true},
     [PREPARE_DRAIN] = {catalog_drain, true},
     [PREPARE_REMOVE] = {catalog_remove, true},
     [PREPARE_SPLIT] = {catalog_split, true},

@@ -356,6 +356,27 @@ void catalog_restore_libraries(struct catalog_routine *routine)
     conclude(&change, load_stored(&change, routine_last_arg(routine)));
 }
 
+bool routine_check_libraries(struct catalog_routine *routine, struct bytes stored)
+{
+    struct change change;
+    change_init(&change, routine, POLICY_FLUSH);
+    bool is_good = stored.size == 0 || load_stored(&change, stored);
+    conclude(&change, false);
+    return is_good;
+}
+
+bool routine_replace_libraries(struct catalog_routine *routine, struct bytes stored)
+{
+    struct change change;
+    if (stored.size == 0) {
+        return routine_flush_libraries(routine);
+    }
+    change_init(&change, routine, POLICY_FLUSH);
+    bool is_done = load_stored(&change, stored) && apply(&change);
+    conclude(&change, false);
+    return is_done;
+}
+
 void catalog_function_delete(struct catalog_routine *routine)
 {
     struct change change;

@@ -1,7 +1,6 @@
 /*
  * This file carries out DOUGONG LOAD. A command only has the metadata group decide on a phase
- * (format/loading.h). All that follows from there is `settle`, which any number of nodes may run at
- * once, and which the leader of the metadata group runs if the first has died (LOAD-3).
+ * (format/loading.h), and leaves the rest to phases.c.
  */
 #include "format/loading.h"
 
@@ -9,285 +8,15 @@
 
 #include "acl/restored.h"
 #include "base/level.h"
-#include "gateway/catalog/internal.h"
+#include "gateway/catalog/phases.h"
 #include "placement/map.h"
 #include "protocol/error_texts.h"
 
-/* In this hash of the metadata group, the users of a backup wait for the end of its load. */
-#define STAGED_KEY "load"
-#define STAGED_FIELD "users"
-#define RETRY_PAUSE_MS 10u
 #define CLOSER_PAUSE_MS 200u
-/* The gateway that has begun a phase has this long before another node helps it. */
-#define HELP_PAUSE_MS 1000u
-#define HELP_PAUSE_TRIPS 12u
 
 static uint32_t group_count(const struct catalog_routine *routine)
 {
     return router_slots(routine->catalog->options.router)->group_count;
-}
-
-static bool pause_for_retry(struct catalog_routine *routine)
-{
-    if (!routine_has_time(routine)) {
-        return routine_fail(routine,
-                            "UNKNOWNRESULT the groups have not followed in time; repeat this");
-    }
-    return routine_sleep(routine, RETRY_PAUSE_MS);
-}
-
-static bool send_order(struct catalog_routine *routine,
-                       uint32_t group,
-                       enum command_id id,
-                       const struct loading_order *order)
-{
-    struct call_request request = {.group = group, .id = id};
-    buf_clear(&routine->answer, SIZE_MAX);
-    loading_order_append(&routine->answer, order != NULL ? order : &(struct loading_order){0});
-    request.args[0] = buf_bytes(&routine->answer);
-    return routine_ask_past_splits(routine, &request);
-}
-
-/* Sends the order to all groups that own slots. */
-static bool send_to_each(struct catalog_routine *routine,
-                         enum command_id id,
-                         const struct loading_order *order,
-                         routine_take_fn take,
-                         void *context)
-{
-    struct buf encoded = buf_empty(BUF_UNBOUNDED);
-    loading_order_append(&encoded, order != NULL ? order : &(struct loading_order){0});
-    struct call_request request = {.group = 1, .id = id, .args = {buf_bytes(&encoded)}};
-    bool is_done = routine_ask_each_group(routine, &request, take, context);
-    buf_deinit(&encoded);
-    return is_done;
-}
-
-static bool is_understood(struct catalog_routine *routine, const struct decoder *d)
-{
-    return decoder_is_done(d) || routine_fail(routine, "ERR the answer of a group makes no sense");
-}
-
-static bool decode_report(struct catalog_routine *routine,
-                          struct bytes text,
-                          struct loading_report *out_report)
-{
-    struct decoder d = decoder_of(text);
-    loading_report_decode(&d, out_report);
-    return is_understood(routine, &d);
-}
-
-static bool decode_facts(struct catalog_routine *routine,
-                         struct bytes text,
-                         struct loading_facts *out_facts)
-{
-    struct decoder d = decoder_of(text);
-    loading_facts_decode(&d, out_facts);
-    return is_understood(routine, &d);
-}
-
-/* Sends a group LOADSTEP, or LOADLOOK, which leaves the order undone. */
-static bool ask(struct catalog_routine *routine,
-                uint32_t group,
-                enum command_id id,
-                const struct loading_order *order,
-                struct loading_report *out_report)
-{
-    return send_order(routine, group, id, order) &&
-           decode_report(routine, routine->call.value.text, out_report);
-}
-
-bool routine_read_facts(struct catalog_routine *routine,
-                        uint32_t group,
-                        struct loading_facts *out_facts)
-{
-    ensure(*routine->catalog->options.level >= LEVEL_RESTORED_SETTINGS);
-    return send_order(routine, group, COMMAND_ID_LOADFACTS, NULL) &&
-           decode_facts(routine, routine->call.value.text, out_facts);
-}
-
-/* Adds a group's bytes and its use to the struct loading_facts of all. */
-static bool add_facts(struct catalog_routine *routine,
-                      uint32_t group,
-                      const struct resp_value *value,
-                      void *context)
-{
-    struct loading_facts *sum = context;
-    struct loading_facts facts;
-    (void)group;
-    if (!decode_facts(routine, value->text, &facts)) {
-        return false;
-    }
-    sum->bytes += facts.bytes;
-    sum->is_used = sum->is_used || facts.is_used;
-    return true;
-}
-
-static bool read_state(struct catalog_routine *routine, struct loading_state *out_state)
-{
-    struct loading_report report = {0};
-    bool is_read = ask(routine, 0, COMMAND_ID_LOADLOOK, NULL, &report);
-    *out_state = report.state;
-    return is_read;
-}
-
-/* Proposes a phase. The state is then that of the metadata group, where another may have won. */
-static bool decide(struct catalog_routine *routine,
-                   struct loading_state *state,
-                   enum loading_phase phase)
-{
-    struct loading_report report = {0};
-    state->order.phase = phase;
-    bool is_answered = ask(routine, 0, COMMAND_ID_LOADSTEP, &state->order, &report);
-    *state = report.state;
-    return is_answered;
-}
-
-/* ---- settling -------------------------------------------------------------------------------- */
-
-static bool has_followed(const struct loading_state *state, const struct loading_order *order)
-{
-    if (state->order.number != order->number) {
-        return state->order.number > order->number;
-    }
-    return order->phase == LOAD_LOADING || !loading_is_closed(state);
-}
-
-/* Repeats the order until the group has followed it. */
-static bool insist(struct catalog_routine *routine,
-                   uint32_t group,
-                   const struct resp_value *value,
-                   void *context)
-{
-    const struct loading_order *order = context;
-    struct loading_report report;
-    routine_renew(routine);
-    bool is_good = decode_report(routine, value->text, &report);
-    while (is_good && !has_followed(&report.state, order)) {
-        is_good = (order->phase != LOAD_LOADING || loading_is_flush(order) ||
-                   loading_report_count(&report) == 0) &&
-                  pause_for_retry(routine) &&
-                  ask(routine, group, COMMAND_ID_LOADSTEP, order, &report);
-    }
-    return is_good;
-}
-
-/* Returns false without a reply if a group cannot close because it is not empty. */
-static bool tell_groups(struct catalog_routine *routine,
-                        struct loading_order order,
-                        enum loading_phase phase)
-{
-    order.phase = phase;
-    if (!send_to_each(routine, COMMAND_ID_LOADSTEP, &order, insist, &order)) {
-        return false;
-    }
-    routine_renew(routine);
-    return true;
-}
-
-static bool close_groups(struct catalog_routine *routine, struct loading_state *state)
-{
-    if (loading_is_flush(&state->order)) {
-        return tell_groups(routine, state->order, LOAD_LOADING) &&
-               decide(routine, state, LOAD_REFUSING);
-    }
-    if (!routine_read_libraries(routine)) {
-        return false;
-    }
-    bool is_empty = routine->catalog->libraries.names.count == 0 &&
-                    tell_groups(routine, state->order, LOAD_LOADING);
-    bool loads = is_empty && !bytes_equal_text(loading_id(&state->order), LOAD_ID_AWAITED);
-    state->order.is_awaited = state->order.is_awaited && is_empty;
-    return routine->out.size == 0 && decide(routine, state, loads ? LOAD_LOADING : LOAD_REFUSING);
-}
-
-/* No group opens while a node may still trust its copy of the earlier users (LOAD-8). */
-static bool install_users(struct catalog_routine *routine)
-{
-    struct buf stored = buf_empty(BUF_UNBOUNDED);
-    struct bytes field[2] = {bytes_of_text(STAGED_FIELD)};
-    if (!routine_ask_metadata(routine, COMMAND_ID_HGET, STAGED_KEY, field)) {
-        return false;
-    }
-    buf_append_bytes(&stored, routine->call.value.text);
-    bool is_done = stored.size == 0 || (routine_restore_users(routine, buf_bytes(&stored)) &&
-                                        routine_sleep(routine, ACL_LEASE_MS));
-    buf_deinit(&stored);
-    return is_done;
-}
-
-/* The keys go before the libraries, because on full disks only that makes room. */
-static bool open_groups(struct catalog_routine *routine,
-                        struct loading_state *state,
-                        enum loading_phase phase)
-{
-    bool empties = state->order.phase == LOAD_ABORTING || loading_is_flush(&state->order);
-    return tell_groups(routine, state->order, phase) &&
-           (!empties || routine_flush_libraries(routine)) &&
-           routine_ask_metadata(routine, COMMAND_ID_DEL, STAGED_KEY, (struct bytes[2]){{0}}) &&
-           decide(routine, state, phase);
-}
-
-static bool finish_phase(struct catalog_routine *routine, struct loading_state *state)
-{
-    enum loading_phase phase = state->order.phase;
-    if (phase == LOAD_CLOSING) {
-        return close_groups(routine, state);
-    }
-    if (phase == LOAD_ENDING) {
-        return install_users(routine) && open_groups(routine, state, LOAD_ENDED);
-    }
-    return open_groups(routine, state, LOAD_ABORTED);
-}
-
-/* Goes on until the cluster loads or is open. A routine that another has overtaken loses its pass.
- */
-static bool settle(struct catalog_routine *routine, struct loading_state *state)
-{
-    uint16_t own_pass = routine->pass;
-    bool is_good = true;
-    while (is_good && loading_is_unsettled(state)) {
-        routine->pass = loading_pass(state);
-        routine_renew(routine);
-        is_good = finish_phase(routine, state) ||
-                  (read_state(routine, state) && loading_pass(state) != routine->pass);
-        if (is_good) {
-            buf_clear(&routine->out, 0);
-        }
-    }
-    routine->pass = own_pass;
-    if (!is_good && reply_kind_of(buf_bytes(&routine->out)) == REPLY_TRANSIENT) {
-        return routine_fail(routine,
-                            "UNKNOWNRESULT a group is down; the load goes on when it is back");
-    }
-    /* The keys of an abort are gone by then, but their space takes a while to come back. */
-    if (!is_good && reply_kind_of(buf_bytes(&routine->out)) == REPLY_NO_SPACE) {
-        return routine_fail(routine,
-                            "UNKNOWNRESULT the disks are full; this goes on when there is room");
-    }
-    return is_good;
-}
-
-static bool read_settled(struct catalog_routine *routine, struct loading_state *out_state)
-{
-    return read_state(routine, out_state) && settle(routine, out_state);
-}
-
-static void run_helper(struct catalog_routine *routine)
-{
-    struct loading_state state;
-    (void)read_settled(routine, &state);
-    routine->catalog->settles_load = false;
-}
-
-void catalog_settle_load(struct catalog *c)
-{
-    if (!c->settles_load && !c->is_stopped) {
-        c->settles_load = true;
-        env_timer_start(c->options.env,
-                        &routine_create(c, run_helper)->timer,
-                        env_patience_ms(c->options.env, HELP_PAUSE_MS, HELP_PAUSE_TRIPS));
-    }
 }
 
 /* ---- awaiting a restore ---------------------------------------------------------------------- */
@@ -304,7 +33,7 @@ static bool set_awaited(struct catalog_routine *routine,
         .id_size = sizeof LOAD_ID_AWAITED - 1,
         .id = LOAD_ID_AWAITED,
     };
-    return decide(routine, state, LOAD_CLOSING) && settle(routine, state);
+    return load_decide(routine, state, LOAD_CLOSING) && load_settle(routine, state);
 }
 
 /* Being empty is not enough, because a cluster that serves only locks or a cache often is. */
@@ -313,12 +42,13 @@ static bool close_if_new(struct catalog_routine *routine)
     struct loading_facts facts = {0};
     struct loading_state state;
     /* One used group settles it, even if a later one is down. */
-    if (!send_to_each(routine, COMMAND_ID_LOADFACTS, NULL, add_facts, &facts) && !facts.is_used) {
+    if (!load_send_to_each(routine, COMMAND_ID_LOADFACTS, NULL, load_add_facts, &facts) &&
+        !facts.is_used) {
         return false;
     }
     buf_clear(&routine->out, 0);
     /* This comes second, because another node's closing also makes the groups look used. */
-    return read_settled(routine, &state) &&
+    return load_read_settled(routine, &state) &&
            (facts.is_used || state.order.number > 0 || set_awaited(routine, &state, true));
 }
 
@@ -345,7 +75,7 @@ bool catalog_close_if_new(struct catalog *c)
 static void stop_awaiting(struct catalog_routine *routine)
 {
     struct loading_state state;
-    if (!read_settled(routine, &state) ||
+    if (!load_read_settled(routine, &state) ||
         (loading_awaits(&state) && !set_awaited(routine, &state, false))) {
         return;
     }
@@ -385,7 +115,7 @@ static bool add_state(struct catalog_routine *routine,
 {
     struct loading_report report;
     (void)group;
-    if (!decode_report(routine, value->text, &report)) {
+    if (!load_decode_report(routine, value->text, &report)) {
         return false;
     }
     note_order(context, report.state.order);
@@ -400,14 +130,14 @@ static bool skip_loads(struct catalog_routine *routine,
 {
     struct loading_order latest = *(const struct loading_order *)context;
     struct loading_report report;
-    if (!decode_report(routine, value->text, &report)) {
+    if (!load_decode_report(routine, value->text, &report)) {
         return false;
     }
     report.state.order.phase = LOAD_ABORTED;
     latest.phase = latest.phase == LOAD_LOADING ? LOAD_LOADING : LOAD_ABORTED;
     return report.state.order.number >= latest.number ||
-           (send_order(routine, group, COMMAND_ID_LOADSTEP, &report.state.order) &&
-            send_order(routine, group, COMMAND_ID_LOADSTEP, &latest));
+           (load_send_order(routine, group, COMMAND_ID_LOADSTEP, &report.state.order) &&
+            load_send_order(routine, group, COMMAND_ID_LOADSTEP, &latest));
 }
 
 /* The metadata group is read last, so only a loss can show it behind another group. */
@@ -415,8 +145,8 @@ bool routine_align_loads(struct catalog_routine *routine, uint32_t delay_ms, boo
 {
     struct loading_order *latest = &(struct loading_order){0};
     struct loading_state state;
-    if (!send_to_each(routine, COMMAND_ID_LOADLOOK, NULL, add_state, latest) ||
-        !read_state(routine, &state)) {
+    if (!load_send_to_each(routine, COMMAND_ID_LOADLOOK, NULL, add_state, latest) ||
+        !load_read_state(routine, &state)) {
         return false;
     }
     note_order(latest, state.order);
@@ -425,18 +155,18 @@ bool routine_align_loads(struct catalog_routine *routine, uint32_t delay_ms, boo
     }
     latest->lock_delay_ms = delay_ms; /* The end of a load replaces a group's delay. */
     bool is_over = latest->number > 0 && latest->phase != LOAD_LOADING;
-    bool is_good = send_to_each(routine, COMMAND_ID_LOADLOOK, NULL, skip_loads, latest) &&
-                   settle(routine, &state);
+    bool is_good = load_send_to_each(routine, COMMAND_ID_LOADLOOK, NULL, skip_loads, latest) &&
+                   load_settle(routine, &state);
     if (is_good && is_over && loading_is_closed(&state) && state.order.number <= latest->number) {
         bool ends = state.order.number == latest->number && latest->phase == LOAD_ENDED;
         state.order.lock_delay_ms = delay_ms;
-        is_good =
-            decide(routine, &state, ends ? LOAD_ENDING : LOAD_ABORTING) && settle(routine, &state);
+        is_good = load_decide(routine, &state, ends ? LOAD_ENDING : LOAD_ABORTING) &&
+                  load_settle(routine, &state);
     }
-    is_good = is_good && (!is_over || tell_groups(routine, *latest, latest->phase));
+    is_good = is_good && (!is_over || load_tell_groups(routine, *latest, latest->phase));
     if (is_good && state.order.number < latest->number) {
         state.order = *latest;
-        is_good = decide(routine, &state, LOAD_ABORTED);
+        is_good = load_decide(routine, &state, LOAD_ABORTED);
     }
     *out_is_closed = loading_shuts_out(&state);
     return is_good;
@@ -449,11 +179,10 @@ static bool is_named(const struct catalog_routine *routine, const struct loading
     return routine->arg_count == 3 || bytes_equal(routine->args[3], loading_id(&state->order));
 }
 
-/* An argument that is left out is 0. */
-static bool read_number(struct catalog_routine *routine,
-                        size_t arg,
-                        uint64_t most,
-                        uint64_t *out_number)
+bool load_read_number(struct catalog_routine *routine,
+                      size_t arg,
+                      uint64_t most,
+                      uint64_t *out_number)
 {
     int64_t number = 0;
     bool is_good = arg >= routine->arg_count || bytes_to_i64(routine->args[arg], &number);
@@ -470,7 +199,7 @@ static bool add_contents(struct catalog_routine *routine,
 {
     struct loading_report report;
     (void)group;
-    if (!decode_report(routine, value->text, &report)) {
+    if (!load_decode_report(routine, value->text, &report)) {
         return false;
     }
     loading_report_add(context, &report);
@@ -488,7 +217,7 @@ static bool looks_empty(struct catalog_routine *routine,
     struct loading_report sum = {0};
     struct loading_state now;
     if (!routine_read_libraries(routine) ||
-        !send_to_each(routine, COMMAND_ID_LOADLOOK, order, add_contents, &sum)) {
+        !load_send_to_each(routine, COMMAND_ID_LOADLOOK, order, add_contents, &sum)) {
         return false;
     }
     bool has_functions = routine->catalog->libraries.names.count > 0;
@@ -496,7 +225,7 @@ static bool looks_empty(struct catalog_routine *routine,
     if (!has_functions && loading_report_count(&sum) == 0) {
         return true;
     }
-    if (!read_state(routine, &now)) {
+    if (!load_read_state(routine, &now)) {
         return false;
     }
     if (now.order.number != state->order.number) {
@@ -523,7 +252,7 @@ static void flush(struct catalog_routine *routine)
         resp_write_error(&routine->out, "ERR this works once all nodes are upgraded");
         return;
     }
-    if (!read_number(routine, 3, UINT32_MAX, &latest) || !read_settled(routine, &state)) {
+    if (!load_read_number(routine, 3, UINT32_MAX, &latest) || !load_read_settled(routine, &state)) {
         return;
     }
     if (state.order.number == latest && !loading_is_closed(&state)) {
@@ -534,7 +263,7 @@ static void flush(struct catalog_routine *routine)
             .id_size = sizeof LOAD_ID_FLUSH - 1,
             .id = LOAD_ID_FLUSH,
         };
-        if (!decide(routine, &state, LOAD_CLOSING) || !settle(routine, &state)) {
+        if (!load_decide(routine, &state, LOAD_CLOSING) || !load_settle(routine, &state)) {
             return;
         }
     }
@@ -545,14 +274,18 @@ static void flush(struct catalog_routine *routine)
     }
 }
 
-/* BEGIN id [floor time] */
+/* BEGIN id [floor time [DELTAS]] */
 static void begin(struct catalog_routine *routine)
 {
-    struct loading_order order = {.phase = LOAD_LOADING};
+    struct loading_order order = {.phase = LOAD_LOADING, .takes_deltas = routine->arg_count > 6};
     struct loading_state state;
-    if (!read_number(routine, 4, LOAD_FLOOR_MAX, &order.floor) ||
-        !read_number(routine, 5, LOAD_TIME_MS_MAX, &order.time_ms) ||
-        !read_settled(routine, &state)) {
+    if (order.takes_deltas && *routine->catalog->options.level < LEVEL_HISTORY) {
+        resp_write_error(&routine->out, "ERR this works once all nodes are upgraded");
+        return;
+    }
+    if (!load_read_number(routine, 4, LOAD_FLOOR_MAX, &order.floor) ||
+        !load_read_number(routine, 5, LOAD_TIME_MS_MAX, &order.time_ms) ||
+        !load_read_settled(routine, &state)) {
         return;
     }
     order.id_size = (uint8_t)bytes_copy(order.id, routine->args[3]).size;
@@ -563,14 +296,14 @@ static void begin(struct catalog_routine *routine)
             return;
         }
         state.order = order;
-        if (!decide(routine, &state, LOAD_CLOSING) || !settle(routine, &state)) {
+        if (!load_decide(routine, &state, LOAD_CLOSING) || !load_settle(routine, &state)) {
             return;
         }
     }
     if (!loading_is_closed(&state)) {
         resp_write_error(&routine->out,
                          "NOTEMPTY the cluster is not empty: a client has just written");
-    } else if (!is_named(routine, &state)) {
+    } else if (!is_named(routine, &state) || (order.takes_deltas && !state.order.takes_deltas)) {
         resp_write_errorf(&routine->out,
                           "NOTEMPTY the cluster is loading '%.*s'; finish that, or give it up with "
                           "`dougong restore --abort`",
@@ -595,7 +328,8 @@ static bool fits_limit(struct catalog_routine *routine)
     uint64_t limit = facts.settings.max_bytes;
     struct loading_facts sum = {0};
     uint32_t groups = group_count(routine);
-    if (limit > 0 && !send_to_each(routine, COMMAND_ID_LOADFACTS, NULL, add_facts, &sum)) {
+    if (limit > 0 &&
+        !load_send_to_each(routine, COMMAND_ID_LOADFACTS, NULL, load_add_facts, &sum)) {
         return false;
     }
     uint64_t bytes = sum.bytes;
@@ -619,18 +353,24 @@ static void conclude(struct catalog_routine *routine,
 {
     struct loading_state state;
     uint64_t delay_ms = 0;
-    if (!read_number(routine, 4, UINT32_MAX, &delay_ms) || !read_settled(routine, &state)) {
+    if (!load_read_number(routine, 4, UINT32_MAX, &delay_ms) ||
+        !load_read_settled(routine, &state)) {
         return;
     }
     state.order.lock_delay_ms = (uint32_t)delay_ms;
+    /* A source that evicts is often just above its limit, and its standby must open all the same.
+     */
+    bool must_fit = decision == LOAD_ENDING && !loading_is_standby(&state);
     if (loading_is_closed(&state) && is_named(routine, &state) &&
-        !((decision != LOAD_ENDING || fits_limit(routine)) && decide(routine, &state, decision) &&
-          settle(routine, &state))) {
+        !((!must_fit || fits_limit(routine)) && load_decide(routine, &state, decision) &&
+          load_settle(routine, &state))) {
         return;
     }
     if (state.order.phase == outcome && is_named(routine, &state)) {
         routine->pass = 0;
         resp_write_simple(&routine->out, "OK");
+    } else if (loading_takes_deltas(&state) && is_named(routine, &state)) {
+        resp_write_error(&routine->out, "TRYAGAIN a delta has just been decided");
     } else {
         resp_write_error(&routine->out, "ERR no such load is under way");
     }
@@ -660,8 +400,9 @@ static bool find_recovery_delay(struct catalog_routine *routine,
             (struct loading_order){.number = 1, .phase = LOAD_ENDED, .id_size = 1, .id = "-"};
     }
     inout_order->lock_delay_ms = UINT32_MAX;
-    bool is_good = map == NULL || (*map)->recovered == 0 ||
-                   send_to_each(routine, COMMAND_ID_LOADDELAY, inout_order, take_longest, &left_ms);
+    bool is_good =
+        map == NULL || (*map)->recovered == 0 ||
+        load_send_to_each(routine, COMMAND_ID_LOADDELAY, inout_order, take_longest, &left_ms);
     *out_is_found = left_ms > 0;
     return is_good;
 }
@@ -679,7 +420,8 @@ static void shorten_delay(struct catalog_routine *routine)
             (unsigned)LEVEL_RESTORED_SETTINGS);
         return;
     }
-    if (!read_number(routine, 3, UINT32_MAX, &delay_ms) || !read_settled(routine, &state)) {
+    if (!load_read_number(routine, 3, UINT32_MAX, &delay_ms) ||
+        !load_read_settled(routine, &state)) {
         return;
     }
     bool has_delay =
@@ -694,8 +436,8 @@ static void shorten_delay(struct catalog_routine *routine)
     }
     state.order.lock_delay_ms = (uint32_t)delay_ms;
     /* The metadata group comes last, so that a repetition passes the check above. */
-    if (!send_to_each(routine, COMMAND_ID_LOADDELAY, &state.order, take_longest, &left_ms) ||
-        !send_order(routine, 0, COMMAND_ID_LOADDELAY, &state.order)) {
+    if (!load_send_to_each(routine, COMMAND_ID_LOADDELAY, &state.order, take_longest, &left_ms) ||
+        !load_send_order(routine, 0, COMMAND_ID_LOADDELAY, &state.order)) {
         (void)routine_fail(routine, "UNKNOWNRESULT a group has not confirmed it; repeat this");
         return;
     }
@@ -715,7 +457,7 @@ static bool add_report(struct catalog_routine *routine,
     struct reports *all = context;
     struct loading_report report;
     (void)group;
-    if (!decode_report(routine, value->text, &report)) {
+    if (!load_decode_report(routine, value->text, &report)) {
         return false;
     }
     loading_report_append(&all->encoded, &report);
@@ -723,16 +465,12 @@ static bool add_report(struct catalog_routine *routine,
     return true;
 }
 
-/*
- * STATE answers with the reports of all groups, from group 0 on. They have each slot once. Group 0
- * is asked first, so that no other is shown as it was before the phase that this has decided.
- */
-static void report_all(struct catalog_routine *routine)
+void load_report_all(struct catalog_routine *routine)
 {
     struct reports all = {.encoded = buf_empty(BUF_UNBOUNDED)};
-    bool is_done = send_order(routine, 0, COMMAND_ID_LOADLOOK, NULL) &&
+    bool is_done = load_send_order(routine, 0, COMMAND_ID_LOADLOOK, NULL) &&
                    add_report(routine, 0, &routine->call.value, &all) &&
-                   send_to_each(routine, COMMAND_ID_LOADLOOK, NULL, add_report, &all);
+                   load_send_to_each(routine, COMMAND_ID_LOADLOOK, NULL, add_report, &all);
     if (is_done && all.slots != SLOT_COUNT) {
         resp_write_error(&routine->out, "TRYAGAIN a group has just split");
     } else if (is_done) {
@@ -741,10 +479,10 @@ static void report_all(struct catalog_routine *routine)
     buf_deinit(&all.encoded);
 }
 
-static bool is_form(const struct catalog_routine *routine,
-                    const char *word,
-                    size_t least,
-                    size_t most)
+bool load_is_form(const struct catalog_routine *routine,
+                  const char *word,
+                  size_t least,
+                  size_t most)
 {
     return bytes_equal_nocase(routine->args[2], word) && routine->arg_count >= least &&
            routine->arg_count <= most;
@@ -759,36 +497,41 @@ void catalog_load(struct catalog_routine *routine)
     } else if (routine->arg_count > 3 && (bytes_equal_text(routine->args[3], LOAD_ID_AWAITED) ||
                                           bytes_equal_text(routine->args[3], LOAD_ID_FLUSH))) {
         resp_write_error(&routine->out, "ERR this id is reserved");
-    } else if (is_form(routine, "open", 3, 3)) {
+    } else if (load_is_form(routine, "open", 3, 3)) {
         stop_awaiting(routine);
-    } else if (is_form(routine, "begin", 4, 6)) {
+    } else if (load_is_form(routine, "begin", 4, 7) &&
+               (routine->arg_count < 7 || bytes_equal_nocase(routine->args[6], "deltas"))) {
         begin(routine);
-    } else if (is_form(routine, "end", 4, 5)) {
+    } else if (load_is_form(routine, "end", 4, 5)) {
         conclude(routine, LOAD_ENDING, LOAD_ENDED);
-    } else if (is_form(routine, "abort", 3, 4)) {
+    } else if (load_is_form(routine, "abort", 3, 4)) {
         conclude(routine, LOAD_ABORTING, LOAD_ABORTED);
-    } else if (is_form(routine, "flush", 4, 5) &&
+    } else if (load_is_form(routine, "flush", 4, 5) &&
                (routine->arg_count == 4 || bytes_equal_nocase(routine->args[4], "znodes"))) {
         flush(routine);
-    } else if (is_form(routine, "delay", 4, 4)) {
+    } else if (load_is_form(routine, "delay", 4, 4)) {
         shorten_delay(routine);
-    } else if (is_form(routine, "state", 3, 3)) {
-        report_all(routine);
+    } else if (load_is_form(routine, "state", 3, 3)) {
+        load_report_all(routine);
     } else {
         resp_write_error(&routine->out, ERROR_SYNTAX);
     }
 }
 
+bool load_check_users(struct catalog_routine *routine, struct bytes stored)
+{
+    struct users users = {0};
+    bool is_good = restored_decode(&users, stored);
+    users_clear(&users);
+    return is_good || routine_fail(routine, "ERR the users of the backup make no sense");
+}
+
 /* Users that took effect now could lock the loader out before it has ended its load. */
 void catalog_stage_users(struct catalog_routine *routine)
 {
-    struct users users = {0};
     struct bytes args[2] = {bytes_of_text(STAGED_FIELD), routine_last_arg(routine)};
-    bool is_good = restored_decode(&users, args[1]);
-    users_clear(&users);
-    if (!is_good) {
-        resp_write_error(&routine->out, "ERR the users of the backup make no sense");
-    } else if (routine_ask_metadata(routine, COMMAND_ID_HSET, STAGED_KEY, args)) {
+    if (load_check_users(routine, args[1]) &&
+        routine_ask_metadata(routine, COMMAND_ID_HSET, STAGED_KEY, args)) {
         resp_write_simple(&routine->out, "OK");
     }
 }

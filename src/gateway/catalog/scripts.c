@@ -207,16 +207,30 @@ void catalog_evalsha(struct catalog_routine *routine)
 
 /* ---- SCRIPT ---------------------------------------------------------------------------------- */
 
+/* Clients load scripts that only read, too, so a standby takes them as a replica of Redis does. */
+static bool store_text(struct catalog_routine *routine, const struct sandbox_program *script)
+{
+    struct bytes args[2] = {script->digest, script->text};
+    if (routine_ask_metadata(routine, COMMAND_ID_HSETNX, CATALOG_KEY_SCRIPTS, args)) {
+        return true;
+    }
+    if (!bytes_equal_text(buf_bytes(&routine->out), "-" LOAD_READ_ONLY "\r\n")) {
+        return false;
+    }
+    uint16_t own_pass = routine->pass;
+    buf_clear(&routine->out, 0);
+    routine->pass = LOAD_PASS_OF_NODE;
+    bool is_stored = routine_ask_metadata(routine, COMMAND_ID_HSETNX, CATALOG_KEY_SCRIPTS, args);
+    routine->pass = own_pass;
+    return is_stored;
+}
+
 void catalog_script_load(struct catalog_routine *routine)
 {
     struct catalog *c = routine->catalog;
     uint64_t flushes = c->flushes;
     struct found f;
-    if (!compile_text(routine, routine_last_arg(routine), &f) ||
-        !routine_ask_metadata(routine,
-                              COMMAND_ID_HSETNX,
-                              CATALOG_KEY_SCRIPTS,
-                              (struct bytes[2]){f.script.digest, f.script.text})) {
+    if (!compile_text(routine, routine_last_arg(routine), &f) || !store_text(routine, &f.script)) {
         return;
     }
     if (c->flushes == flushes) {

@@ -422,6 +422,9 @@ static bool needs_place(const struct session *session, const struct command *com
     if (command->preparation == PREPARE_LOAD) {
         return true; /* It changes the connection's pass, which earlier commands still need. */
     }
+    if (command->preparation == PREPARE_STANDBY) {
+        return true; /* Its COMMIT counts the records of earlier commands. */
+    }
     if (catalog_changes_libraries(command)) {
         return true; /* An earlier FCALL finds its function only when it runs. */
     }

@@ -153,6 +153,7 @@ bool shard_audit_pages(const struct shard *s)
     const struct loading_progress *load = &s->state.load.progress;
     (void)claim_extent(&a, shard_keyspace(s, loading_last_database(load)), &load->pages);
     (void)claim_extent(&a, shard_keyspace(s, 0), &load->pieces);
+    (void)claim_extent(&a, shard_keyspace(s, DATABASE_STAGED), &load->staged.changes);
     uint64_t staged = a.owned.count;
     return each_row(&a, check_pages) && counts.garbage == staged &&
            a.found == counts.pages + staged;

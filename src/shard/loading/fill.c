@@ -7,44 +7,19 @@
  * they come, and its row with the last of them. The pieces of a large record wait in pages of
  * their own.
  */
-#include "base/crc.h"
+#include "shard/loading/fill.h"
+
 #include "base/level.h"
-#include "format/backup_record.h"
 #include "keyspace/chores.h"
 #include "keyspace/verify.h"
 #include "protocol/resp_writer.h"
-#include "shard/shard_internal.h"
+#include "shard/standby/standby.h"
 
 #define ARG_KEY 2u
 #define ARG_HEAD 3u
 #define ARG_BYTES 4u
 
 #define MISPLACED "TRYAGAIN these records are not the next ones of this group"
-#define MALFORMED "ERR the records are malformed"
-#define UNSOUND "ERR the records have an object that makes no sense"
-#define TOO_MANY "ERR these are too many records for one command"
-
-struct fill {
-    struct shard *shard;
-    struct view *view;
-    struct loading_fill head;
-    struct loading_progress next; /* The check sets `last`, `open_hash` and `balance`. */
-    struct buf joined;            /* the pieces of a record */
-    struct buf pages;             /* struct blob *, for each PAGE record */
-    struct buf sizes;             /* 8 bytes for each whole object that the verifier measures */
-    const char *error;            /* A failure without one means NOT_CACHED. */
-};
-
-static bool fail(struct fill *f, const char *error)
-{
-    f->error = error;
-    return false;
-}
-
-static uint64_t hash_of(struct bytes record)
-{
-    return (uint64_t)record.size << 32 | crc32c(0, record.data, record.size);
-}
 
 /* ---- checking -------------------------------------------------------------------------------- */
 
@@ -57,34 +32,33 @@ static bool is_absent(struct fill *f, struct backup_key key)
     do {
         status = view_get(f->view, key.name, &object);
     } while (status == STATUS_NOT_CACHED && view_pause(f->view));
-    return status == STATUS_OK ? fail(f, MALFORMED) : status == STATUS_NOT_FOUND;
+    return status == STATUS_OK ? fill_fail(f, FILL_MALFORMED) : status == STATUS_NOT_FOUND;
 }
 
-/* `previous` is the key before it in this command, if there is one. */
-static bool check_key(struct fill *f, struct backup_key key, const struct backup_key *previous)
+bool fill_check_key(struct fill *f, struct backup_key key, const struct backup_key *previous)
 {
     const struct group_state *state = &f->shard->state;
     uint64_t place = place_of_key(key.name);
     uint64_t at = 1 + ((uint64_t)key.database << LOAD_PLACE_BITS | place);
     if (place_slot(place) < state->range.first || place_slot(place) >= state->range.end) {
-        return fail(f, MISPLACED);
+        return fill_fail(f, MISPLACED);
     }
     if (at < f->next.last ||
         (at == f->next.last && previous != NULL && bytes_compare(previous->name, key.name) >= 0)) {
-        return fail(f, MALFORMED);
+        return fill_fail(f, FILL_MALFORMED);
     }
     f->next.last = at;
-    return at != state->load.progress.last || is_absent(f, key);
+    return true;
 }
 
 static bool check_page(struct fill *f, struct verifier *v, uint32_t number, struct bytes *records)
 {
     struct backup_record r;
     if (backup_record_take(records, &r) != STATUS_OK || r.kind != BACKUP_PAGE) {
-        return fail(f, MALFORMED);
+        return fill_fail(f, FILL_MALFORMED);
     }
     if (f->pages.size == LOAD_FILL_RECORDS_MAX * sizeof(struct blob *)) {
-        return fail(f, TOO_MANY);
+        return fill_fail(f, FILL_TOO_MANY);
     }
     struct blob *page = view_copy_blob(f->view, r.bytes);
     if (page != NULL) {
@@ -92,6 +66,22 @@ static bool check_page(struct fill *f, struct verifier *v, uint32_t number, stru
         verifier_page(v, number, r.bytes);
     }
     return page != NULL;
+}
+
+enum status fill_get_page(const struct fill *f,
+                          uint8_t database,
+                          const struct extent *extent,
+                          uint32_t number,
+                          struct blob **out_page)
+{
+    struct page_name stored = extent_page(extent, number);
+    view_select(f->view, database);
+    enum status status = f->view->ops->get_page(f->view, &stored, out_page);
+    if (status == STATUS_NOT_FOUND) {
+        f->view->ops->damaged(f->view); /* That is this replica's fault, and not the records'. */
+        return STATUS_NOT_CACHED;
+    }
+    return status;
 }
 
 /* The verifier reads an object through this: its staged pages, and then those of this command. */
@@ -113,14 +103,11 @@ static enum status get_arrived(struct view *view,
         *out_page = pages[a->first + name->number - a->staged];
         return STATUS_OK;
     }
-    struct page_name stored = extent_page(&f->next.pages, name->number);
-    view_select(f->view, loading_last_database(&f->next));
-    enum status status = f->view->ops->get_page(f->view, &stored, out_page);
-    if (status == STATUS_NOT_FOUND) {
-        f->view->ops->damaged(f->view); /* That is this replica's fault, and not the records'. */
-        return STATUS_NOT_CACHED;
-    }
-    return status;
+    return fill_get_page(f,
+                         loading_last_database(&f->next),
+                         &f->next.pages,
+                         name->number,
+                         out_page);
 }
 
 /* Checks an object, and takes as many of its pages as are there. */
@@ -151,18 +138,18 @@ static bool check_object(struct fill *f,
     }
     enum status status = verifier_close(&v);
     if (status == STATUS_NOT_CACHED) {
-        return fail(f, NULL); /* Which error comes first must not depend on pauses. */
+        return fill_fail(f, NULL); /* Which error comes first must not depend on pauses. */
     }
     if (is_good && status != STATUS_OK) {
-        return fail(f, UNSOUND);
+        return fill_fail(f, FILL_UNSOUND);
     }
-    f->next.open_hash = is_whole ? 0 : hash_of(encoded);
+    f->next.open_hash = is_whole ? 0 : fill_hash_of(encoded);
     f->next.balance = v.balance;
     return is_good;
 }
 
 /* Nothing expires in the group's own databases. */
-static bool fits_database(const struct fill *f, const struct backup_record *r)
+bool fill_fits_database(const struct fill *f, const struct backup_record *r)
 {
     if (r->key.database == DATABASE_ZNODES) {
         return f->shard->state.level >= LEVEL_ZOOKEEPER &&
@@ -176,8 +163,8 @@ static bool fits_database(const struct fill *f, const struct backup_record *r)
 static bool take_object(struct fill *f, struct bytes *records, struct backup_record *out)
 {
     bool is_good = backup_record_take(records, out) == STATUS_OK && out->kind == BACKUP_OBJECT &&
-                   fits_database(f, out);
-    return is_good || fail(f, MALFORMED);
+                   fill_fits_database(f, out);
+    return is_good || fill_fail(f, FILL_MALFORMED);
 }
 
 static bool check_records(struct fill *f, struct bytes records)
@@ -193,10 +180,11 @@ static bool check_records(struct fill *f, struct bytes records)
         struct backup_key previous = r.key;
         bool has_previous = r.kind == BACKUP_OBJECT;
         if (count == LOAD_FILL_RECORDS_MAX) {
-            return fail(f, TOO_MANY);
+            return fill_fail(f, FILL_TOO_MANY);
         }
         if (!take_object(f, &records, &r) ||
-            !check_key(f, r.key, has_previous ? &previous : NULL)) {
+            !fill_check_key(f, r.key, has_previous ? &previous : NULL) ||
+            (f->next.last == f->shard->state.load.progress.last && !is_absent(f, r.key))) {
             return false;
         }
         encoded.size -= records.size;
@@ -213,23 +201,28 @@ static bool check_head(struct fill *f, const struct command_call *call)
     struct decoder d = decoder_of(call->args[ARG_HEAD]);
     loading_fill_decode(&d, &f->head);
     if (load->order.phase != LOAD_LOADING || f->shard->options.group == 0) {
-        return fail(f, "ERR records need DOUGONG LOAD BEGIN");
+        return fill_fail(f, "ERR records need DOUGONG LOAD BEGIN");
     }
     if (load->has_writes) {
-        return fail(f, "ERR a load takes either records or other writes");
+        return fill_fail(f, "ERR a load takes either records or other writes");
     }
     if (call->args[ARG_BYTES].size > LOAD_FILL_BYTES_MAX ||
         f->head.open.size > LOAD_FILL_BYTES_MAX) {
-        return fail(f, TOO_MANY);
+        return fill_fail(f, FILL_TOO_MANY);
     }
-    if (d.has_failed || call->args[ARG_BYTES].size == 0) {
-        return fail(f, MALFORMED);
+    if (d.has_failed || call->args[ARG_BYTES].size == 0 ||
+        (f->head.attempt != 0 && !load->order.takes_deltas)) {
+        return fill_fail(f, FILL_MALFORMED);
+    }
+    if (f->head.attempt != load->order.delta.attempt ||
+        (f->head.attempt != 0 && load->order.delta.stage != DELTA_STAGING)) {
+        return fill_fail(f, LOAD_DELTA_DROPPED);
     }
     if (f->head.after != load->progress.position) {
-        return fail(f, MISPLACED);
+        return fill_fail(f, MISPLACED);
     }
-    uint64_t open_hash = f->head.open.size > 0 ? hash_of(f->head.open) : 0;
-    return open_hash == load->progress.open_hash || fail(f, MALFORMED);
+    uint64_t open_hash = f->head.open.size > 0 ? fill_hash_of(f->head.open) : 0;
+    return open_hash == load->progress.open_hash || fill_fail(f, FILL_MALFORMED);
 }
 
 /* Puts the stored pieces, and then the last one, into f->joined. */
@@ -241,8 +234,9 @@ static bool join_pieces(struct fill *f, struct bytes last)
     pages_open(&p, f->view, (struct bytes){0}, &f->next.pieces);
     for (uint32_t i = 0; is_good && i < f->next.pieces.count; i++) {
         struct blob *piece = pages_get(&p, i);
-        is_good = piece != NULL && view_append(f->view, &f->joined, blob_bytes(piece)) &&
-                  (f->joined.size <= (size_t)BACKUP_RECORD_BYTES_MAX || fail(f, MALFORMED));
+        is_good =
+            piece != NULL && view_append(f->view, &f->joined, blob_bytes(piece)) &&
+            (f->joined.size <= (size_t)BACKUP_RECORD_BYTES_MAX || fill_fail(f, FILL_MALFORMED));
         blob_unref(piece);
     }
     pages_close(&p);
@@ -251,13 +245,18 @@ static bool join_pieces(struct fill *f, struct bytes last)
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
-/* Adds a page to an extent of the selected database that no key leads to. */
-static void stage(struct shard *s, struct extent *extent, struct bytes key, struct blob *page)
+struct extent fill_new_extent(struct shard *s, uint16_t slot)
+{
+    struct extent extent = {.id = s->apply.view.execution.extent_next, .slot = slot};
+    s->apply.view.execution.extent_next.serial++;
+    return extent;
+}
+
+void fill_add_page(struct shard *s, struct extent *extent, uint16_t slot, struct blob *page)
 {
     struct view_local *v = &s->apply.view;
     if (extent->count == 0) {
-        *extent = (struct extent){.id = v->execution.extent_next, .slot = slot_of_key(key)};
-        v->execution.extent_next.serial++;
+        *extent = fill_new_extent(s, slot);
     }
     struct page_name name = extent_page(extent, extent->count++);
     v->base.ops->put_page(&v->base, &name, page);
@@ -287,7 +286,7 @@ static void write_records(struct fill *f, struct bytes records)
             owner = r;
             view_select(f->view, owner.key.database);
         } else {
-            stage(s, extent, owner.key.name, blob_ref(*page++));
+            fill_add_page(s, extent, slot_of_key(owner.key.name), blob_ref(*page++));
         }
         if (extent->count == owner.object.extent.count) {
             s->state.databases[owner.key.database].garbage -= extent->count;
@@ -306,7 +305,7 @@ static bool take(struct fill *f, struct bytes key, struct bytes bytes)
 {
     if (f->head.is_piece) {
         view_select(f->view, 0);
-        stage(f->shard, &f->next.pieces, key, blob_copy(bytes));
+        fill_add_page(f->shard, &f->next.pieces, slot_of_key(key), blob_copy(bytes));
         return true;
     }
     if (f->next.pieces.count > 0) {
@@ -315,11 +314,13 @@ static bool take(struct fill *f, struct bytes key, struct bytes bytes)
         }
         bytes = buf_bytes(&f->joined);
     }
-    if (!check_records(f, bytes)) {
+    if (!(f->head.attempt != 0 ? standby_stage(f, bytes) : check_records(f, bytes))) {
         return false;
     }
     give_up(f->shard, 0, &f->next.pieces);
-    write_records(f, bytes);
+    if (f->head.attempt == 0) {
+        write_records(f, bytes);
+    }
     return true;
 }
 
@@ -356,5 +357,6 @@ void shard_fill_end(struct shard *s)
     struct loading_progress *p = &s->state.load.progress;
     give_up(s, loading_last_database(p), &p->pages);
     give_up(s, 0, &p->pieces);
+    view_local_drop_staged(&s->apply.view);
     *p = (struct loading_progress){0};
 }

@@ -3,7 +3,7 @@
 
 #include "base/level.h"
 #include "protocol/resp_writer.h"
-#include "shard/shard_internal.h"
+#include "shard/standby/standby.h"
 
 /* ---- commands of clients --------------------------------------------------------------------- */
 
@@ -27,6 +27,17 @@ static bool is_ordinary_write(const struct command *command)
     return (command->flags & COMMAND_WRITE) != 0 && command->id != COMMAND_ID_FILL;
 }
 
+/* Even the loader changes keys only by records. ZooKeeper's clients cannot do without a session. */
+static bool is_client_of_standby(const struct shard *s,
+                                 const struct command *command,
+                                 uint16_t pass)
+{
+    if (pass == loading_pass(&s->state.load)) {
+        return s->options.group != 0 && command->id != COMMAND_ID_FILL;
+    }
+    return loading_is_standby(&s->state.load) && command->argument != ARGUMENT_ZNODES;
+}
+
 static const char *refusal(const struct shard *s, const struct command *command, uint16_t pass)
 {
     const struct loading_state *load = &s->state.load;
@@ -34,8 +45,14 @@ static const char *refusal(const struct shard *s, const struct command *command,
         (pass == LOAD_PASS_OF_NODE && s->options.group == 0) || !needs_pass(s, command)) {
         return NULL;
     }
+    if (s->options.group == 0 && pass == loading_settler_pass(load)) {
+        return NULL;
+    }
     if (pass != loading_pass(load) && pass != 0 && (command->flags & COMMAND_WRITE) != 0) {
         return LOAD_HAS_ENDED;
+    }
+    if (loading_takes_deltas(load) && is_client_of_standby(s, command, pass)) {
+        return standby_refusal(s, command);
     }
     if (loading_shuts_out(load) &&
         (pass != loading_pass(load) || command->argument == ARGUMENT_LOCKS)) {
@@ -112,6 +129,9 @@ bool shard_shuts_out_logged(struct shard *s, const struct shard_command *c, stru
     if (shard_shuts_out(s, c->command, c->head.pass, reply) || delays_lock(s, c->command, reply)) {
         return true;
     }
+    if (loading_takes_deltas(&s->state.load)) {
+        return c->command->id == COMMAND_ID_EXPIRE_DUE; /* Its entry's time is all that it needs. */
+    }
     if (!s->state.load.has_writes && shard_has_loaded(s)) {
         s->state.load.has_writes = is_ordinary_write(c->command) && needs_pass(s, c->command) &&
                                    !is_upkeep_of_tree(s, c->command);
@@ -122,7 +142,8 @@ bool shard_shuts_out_logged(struct shard *s, const struct shard_command *c, stru
 bool shard_admits_outcome(struct shard *s, bool writes)
 {
     struct loading_state *load = &s->state.load;
-    if (s->progress.pass != loading_pass(load) || (writes && load->progress.position > 0)) {
+    if (s->progress.pass != loading_pass(load) ||
+        (writes && (load->progress.position > 0 || loading_takes_deltas(load)))) {
         return false;
     }
     load->has_writes |= writes && shard_has_loaded(s);
@@ -231,8 +252,18 @@ static bool has_open_votes(const struct shard *s)
 
 static void enter(struct shard *s, const struct loading_order *order)
 {
-    s->state.load.order = *order;
-    s->state.load.has_writes = false;
+    struct loading_state *load = &s->state.load;
+    if (loading_takes_deltas(load)) {
+        load->copied_to = s->state.operations;
+        lock_queue_wake(s);
+    }
+    load->order = *order;
+    load->order.delta.stage = DELTA_IDLE;
+    load->has_writes = false;
+    load->has_gap = order->phase == LOAD_LOADING && order->delta.attempt > 0;
+    if (loading_takes_deltas(load) && s->options.group != 0) {
+        load->copied_to = VERSION_UNKNOWN;
+    }
 }
 
 static bool is_flush(const struct shard *s, const struct loading_order *order)
@@ -265,6 +296,9 @@ static void end(struct shard *s, const struct loading_order *order)
 {
     shard_fill_end(s);
     enter(s, order);
+    if (order->takes_deltas && s->options.group != 0) {
+        s->state.operations = MAX(s->state.operations, order->floor); /* It may have a gap. */
+    }
     if (order->time_ms > s->state.time_ms) {
         shard_advance_time(s, order->time_ms);
     }
@@ -322,7 +356,8 @@ static void follow(struct shard *s, const struct loading_order *order)
         } else if (order->phase == LOAD_ABORTED) {
             enter(s, order); /* A late order to close then has no effect. */
         }
-    } else if (order->number == load->order.number && may_follow(s, order->phase)) {
+    } else if (order->number == load->order.number && may_follow(s, order->phase) &&
+               standby_may_leave(s, order)) {
         if (order->phase == LOAD_ENDED) {
             end(s, order);
         } else if (order->phase == LOAD_ABORTED) {
@@ -331,6 +366,13 @@ static void follow(struct shard *s, const struct loading_order *order)
             enter(s, order);
         }
     }
+}
+
+static bool is_about_delta(const struct shard *s, const struct loading_order *order)
+{
+    const struct loading_order *now = &s->state.load.order;
+    return now->takes_deltas && now->phase == LOAD_LOADING && order->phase == LOAD_LOADING &&
+           order->number == now->number;
 }
 
 /* An order that does not fit has no effect. Its sender learns from the report what holds. */
@@ -342,7 +384,12 @@ enum status shard_loading_step(struct shard *s, const struct command_call *call)
         !shard_znodes_obstruct(s, call->view, &order, &tree_obstructs)) {
         return shard_apply_stopped(s);
     }
-    if (s->state.level >= LEVEL_BACKUP && !tree_obstructs) {
+    if (is_about_delta(s, &order)) {
+        if (!standby_follow(s, &order)) {
+            return shard_apply_stopped(s);
+        }
+    } else if (s->state.level >= (order.takes_deltas ? LEVEL_HISTORY : LEVEL_BACKUP) &&
+               !tree_obstructs) {
         follow(s, &order);
     }
     answer(s, call, tree_obstructs);

@@ -5,6 +5,7 @@
 #include "command/types/awaited.h"
 #include "format/script_message.h"
 #include "shard/reads/parts.h"
+#include "shard/standby/standby.h"
 #include "shard/txn/internal.h"
 
 /* A fetch reads the rows of at most this many keys. */
@@ -26,7 +27,10 @@ static bool count(struct shard *s,
     shard_view_begin(s, v, awaited->database);
     v->execution = (struct execution){.work_max = UINT64_MAX};
     v->looked_up = fetch;
-    enum status status = awaited_count(&v->base, awaited, &available->count, &available->is_wrong);
+    enum status status =
+        standby_is_patching(s, v, awaited->key)
+            ? STATUS_OK
+            : awaited_count(&v->base, awaited, &available->count, &available->is_wrong);
     v->looked_up = NULL;
     if (v->damage != STATUS_OK) {
         shard_halt_damaged(s, v->damage);

@@ -259,7 +259,8 @@ void shard_rehearse(struct shard *s,
 {
     bool edits = (c->command->flags & COMMAND_WRITE) != 0 && c->command->keys.first != 0 &&
                  (c->command->level >= LEVEL_PAGES || (c->command->flags & COMMAND_REWRITES) != 0);
-    if (!edits || s->state.databases[c->head.database].pages == 0 || encoded.size > SHORT_WORK ||
+    if (!edits || loading_takes_deltas(&s->state.load) ||
+        s->state.databases[c->head.database].pages == 0 || encoded.size > SHORT_WORK ||
         s->readers->rehearsal_count >= SHARD_REHEARSALS_MAX || s->reads->work > SHARD_TURN_WORK) {
         return;
     }

@@ -9,6 +9,7 @@
 #include "base/level.h"
 #include "base/mem.h"
 #include "shard/script/parts.h"
+#include "shard/standby/standby.h"
 
 /* At most this many scripts of a group run alone at a time. */
 #define ALONE_MAX 64u
@@ -466,8 +467,8 @@ static bool has_its_state(const struct shard *s, const struct script_job *job)
 static bool is_ready(struct shard *s, const struct script_job *job)
 {
     return s->state.level >= LEVEL_SCRIPTS && s->raise.proposal <= s->proposals.applied &&
-           has_its_state(s, job) && job->request->read.fetch == NULL && !awaits_room(s, job) &&
-           script_keys_are_free(s, job);
+           !standby_holds(s) && has_its_state(s, job) && job->request->read.fetch == NULL &&
+           !awaits_room(s, job) && script_keys_are_free(s, job);
 }
 
 /* Each group runs at least one script in a turn, so that none starves. */

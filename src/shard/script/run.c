@@ -19,6 +19,7 @@
 #include "command/growth.h"
 #include "data/slot.h"
 #include "protocol/resp_writer.h"
+#include "shard/standby/standby.h"
 
 #define SCRATCH_BYTES_KEPT (64u * KIB)
 /* After this many runs with guesses, a job runs alone and waits for its rows. */
@@ -207,7 +208,7 @@ static bool keep_known_keys(struct run *r)
         while (keys.size > 0 && txn_key_take(&keys, &k) == STATUS_OK) {
             is_complete = view_local_keep(v, k.database, k.key) && is_complete;
         }
-    } while (!is_complete && view_pause(&v->base));
+    } while (!is_complete && view_pause(&v->base) && !standby_holds(r->batch->shard));
     return is_complete;
 }
 
@@ -278,7 +279,7 @@ static struct script_key_use *find_alone(struct run *r, uint8_t database, struct
             return NULL;
         }
     }
-    if (shard_has_lock(b->shard, database, key)) {
+    if (shard_has_lock(b->shard, database, key) || standby_holds(b->shard)) {
         (void)stop(r, STOP_BUSY);
         return NULL;
     }
@@ -425,6 +426,9 @@ static enum command_result run_command(struct script_runner *runner, struct comm
         return COMMAND_NOT_CACHED;
     }
     if ((call->command->flags & COMMAND_WRITE) != 0) {
+        if (loading_takes_deltas(&r->batch->shard->state.load)) {
+            return command_fail(call, LOAD_READ_ONLY);
+        }
         if (runner->is_out_of_memory != NULL && !has_room(r, call)) {
             return COMMAND_NOT_CACHED;
         }
@@ -651,13 +655,14 @@ static enum script_verdict run_and_judge(struct run *r, const struct txn_work *w
 {
     struct script_job *job = r->job;
     const struct shard *s = r->batch->shard;
-    struct loading_order load = s->state.load.order;
+    uint32_t load = s->state.load.order.number;
+    enum loading_phase phase = s->state.load.order.phase;
     if (shard_has_loaded(s) &&
         shard_shuts_out(s, command_by_id(COMMAND_ID_SCRIPTRUN), job->pass, &job->reply)) {
         return must_log(r) ? log_outcome(r) : SCRIPT_IS_READ;
     }
     bool has_reply = run_work(r, work);
-    if (load.number != s->state.load.order.number || load.phase != s->state.load.order.phase) {
+    if (load != s->state.load.order.number || phase != s->state.load.order.phase) {
         return SCRIPT_MUST_WAIT; /* A load has begun or ended during a pause. */
     }
     if (!has_reply && r->stop != STOP_GATEWAY) {

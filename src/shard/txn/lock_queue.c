@@ -16,6 +16,7 @@
  */
 #include "base/assert.h"
 #include "base/codec.h"
+#include "shard/standby/standby.h"
 #include "shard/txn/key_locks.h"
 #include "shard/txn/parts.h"
 
@@ -661,6 +662,9 @@ bool lock_queue_may_change(struct shard *s, uint8_t database, struct bytes key)
 
 bool lock_queue_permits(struct shard *s, const struct shard_command *c)
 {
+    if (standby_holds_read(s, c->command)) {
+        return false;
+    }
     return participant_prepared_count(s->state.participant) == 0 ||
            (!shard_has_locks_in(s, shard_databases(s, c).read) &&
             shard_each_key(s, c, is_readable, s));
@@ -687,7 +691,8 @@ bool lock_queue_read(struct shard *s,
     struct lock_queue *h = s->lock_queue;
     bool is_behind = lock_queue_has_order_token(s, r->order_token);
     bool is_looked_at = participant_prepared_count(s->state.participant) > 0;
-    if (!is_locked && !is_behind && (!is_looked_at || is_read_free(s, r, c))) {
+    if (!is_locked && !is_behind && !standby_holds_read(s, c->command) &&
+        (!is_looked_at || is_read_free(s, r, c))) {
         return false;
     }
     s->stats->lock_waits++;

@@ -411,6 +411,9 @@ static enum status compute_vote(struct shard *s, struct vote *v, uint64_t seed)
         reached("shard: a PREPARE does not overtake what waits");
         return give_no(s, v, TXN_STATE_NO_CONFLICT, (struct bytes){0});
     }
+    if (loading_has_decided_delta(&s->state.load)) {
+        return give_no(s, v, TXN_STATE_NO_CONFLICT, (struct bytes){0}); /* STANDBY-3 */
+    }
     struct txn_id head = txn_head_of(&v->work->id, v->work->piece);
     if (v->work->piece > 0 && participant_state(s->state.participant, &head) != TXN_STATE_NONE) {
         reached("shard: a piece comes after its head");

@@ -5,6 +5,7 @@
 #include "lock/recovery.h"
 #include "protocol/resp_writer.h"
 #include "shard/shard_internal.h"
+#include "shard/standby/standby.h"
 
 #define ORDER_BYTES 21u
 /* A counter that is ahead of the clock skips more operations than a survivor can have missed. */
@@ -105,6 +106,7 @@ enum status shard_recovery_apply(struct shard *s, const struct command_call *cal
     }
     lock_table_recover(s->state.locks, s->state.time_ms, shard_lease_clock_us(s));
     shard_znodes_end_sessions(s);
+    standby_recovered(s);
     if (order.range.end > 0) {
         s->state.range = order.range;
         s->state.range_version = order.range_version;

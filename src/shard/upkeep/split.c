@@ -34,9 +34,11 @@ static bool is_divisible(const struct shard *s, uint16_t border)
     if (!shard_is_counted(s)) {
         return false;
     }
-    /* No band counts the pages of an object that is half loaded. */
+    /* No band counts the pages of an object that is half loaded, or those of a delta. */
     return slot_range_has_border(s->state.range, border) &&
-           !loading_is_inside_object(&s->state.load);
+           !loading_is_inside_object(&s->state.load) &&
+           s->state.load.progress.staged.changes.count == 0 &&
+           !loading_has_decided_delta(&s->state.load);
 }
 
 /* A vote or a chore may concern keys on both sides of the border (SPLIT-2). */

@@ -13,13 +13,12 @@ from pathlib import Path
 import helpers  # noqa: F401
 from lib import ReplyError, check, check_eq, die_with_parent, long, run, temp_dir, wait_until
 from load import info
+from loads import LIBRARY, empty, order, settled
 from members import SETTLE_SECONDS, VERB_SECONDS, Members, check_says
 from released_state import check_refused, done
 from small_disk import MIB, Disk
 
 WATCHDOG_SECONDS = 400
-LIBRARY = "#!lua name=lib\nredis.register_function('one', function() return 1 end)"
-TRANSIENT = ("TRYAGAIN", "CLUSTERDOWN", "UNKNOWNRESULT")
 # With four groups, the keys a, b, c and d lie in different ones.
 SHUT_OUT = [
     *map(str.split, ("GET a", "SET a 1", "MGET a b", "MSET a 1 b 2", "RENAME a b", "WATCH a b")),
@@ -28,28 +27,6 @@ SHUT_OUT = [
     ("EVAL", "return redis.call('GET', KEYS[1])", 1, "a"),
     ("EVAL", "return redis.call('DEL', KEYS[1], KEYS[2])", 2, "a", "b"),
 ]
-
-
-def settled(client, *words):
-    """Repeats a command that may be repeated while groups elect their leaders."""
-    replies = []
-
-    def is_final():
-        replies.append(client.call(*words))
-        return not (isinstance(replies[-1], ReplyError) and replies[-1].startswith(TRANSIENT))
-
-    wait_until(is_final, SETTLE_SECONDS, f"an answer to {words[0]}")
-    return replies[-1]
-
-
-def order(client, *words):
-    return settled(client, "DOUGONG", "LOAD", *words)
-
-
-def empty(count, groups=None, more=()):
-    cluster = Members(count, groups, more).start()
-    settled(cluster.nodes[0], "FLUSHALL")
-    return cluster
 
 
 def test_others_are_shut_out_and_nothing_expires() -> None:

@@ -1,0 +1,303 @@
+/*
+ * This file checks the records of a delta, and turns them into effects that wait in staged pages.
+ * Each page of an object gets a staged page of its own, where the verifier can find it again. The
+ * object's row comes behind them, and shares a staged page with the following rows.
+ *
+ * A patch is checked without the pages that it leaves alone. The stored object has a balance of 0
+ * (keyspace/verify.h), so the new row and pages must have the same as those that they replace.
+ */
+#include "keyspace/effects.h"
+#include "keyspace/pages.h"
+#include "keyspace/string.h"
+#include "keyspace/verify.h"
+#include "shard/loading/fill.h"
+#include "shard/standby/standby.h"
+
+#define UNFIT "ERR the records have a patch that does not fit the standby's object"
+
+struct staging {
+    struct view arrived; /* The verifier reads the pages of a whole object through this. */
+    struct blob *lent;   /* the last of those */
+    struct fill *fill;
+    struct bytes records; /* that are left */
+    uint32_t count;       /* of those that are taken */
+    struct buf page;      /* the staged page that is being written */
+    struct backup_record owner;
+    struct object old; /* what a patch changes; otherwise all zeros */
+};
+
+/* ---- staged pages ---------------------------------------------------------------------------- */
+
+static bool close_page(struct staging *g)
+{
+    if (g->page.size == 0) {
+        return true;
+    }
+    struct blob *page = view_copy_blob(g->fill->view, buf_bytes(&g->page));
+    buf_append(&g->fill->pages, &page, sizeof(struct blob *));
+    buf_clear(&g->page, SIZE_MAX);
+    return page != NULL;
+}
+
+static bool add_effect(struct staging *g, enum staged_kind kind, const struct effect *e)
+{
+    const uint8_t header[STAGED_HEADER_BYTES] = {g->owner.key.database, (uint8_t)kind};
+    if (g->page.size == 0 || memcmp(g->page.data, header, sizeof header) != 0) {
+        if (!close_page(g)) {
+            return false;
+        }
+        buf_append(&g->page, header, sizeof header);
+    }
+    return effect_write(g->fill->view, &g->page, e) && (kind == STAGED_ROWS || close_page(g));
+}
+
+/* Returns the last effect of a staged page. */
+static struct effect last_effect(const struct blob *page)
+{
+    struct bytes rest = bytes_from(blob_bytes(page), STAGED_HEADER_BYTES);
+    struct effect last = {0};
+    for (struct effect e; effect_take(&rest, &e) == STATUS_OK;) {
+        last = e;
+    }
+    return last;
+}
+
+/* The object's pages are the last that are staged, by earlier commands and then by this one. */
+static enum status get_arrived(struct view *view,
+                               const struct page_name *name,
+                               struct blob **out_page)
+{
+    struct staging *g = container_of(view, struct staging, arrived);
+    const struct fill *f = g->fill;
+    const struct loading_staged *staged = &f->next.staged;
+    struct blob **own = (void *)f->pages.data;
+    struct blob *page = NULL;
+    uint32_t end = staged->changes.count + (uint32_t)(f->pages.size / sizeof(struct blob *));
+    uint32_t number = end - staged->taken + name->number;
+    ensure(name->number < staged->taken);
+    if (number >= staged->changes.count) {
+        page = own[number - staged->changes.count];
+    } else {
+        enum status status = fill_get_page(f, DATABASE_STAGED, &staged->changes, number, &page);
+        if (status != STATUS_OK) {
+            return status;
+        }
+    }
+    blob_unref(g->lent);
+    *out_page = g->lent = blob_copy(last_effect(page).page);
+    return STATUS_OK;
+}
+
+/* ---- objects --------------------------------------------------------------------------------- */
+
+static bool is_patch(const struct staging *g)
+{
+    return g->owner.kind == BACKUP_PATCH;
+}
+
+static bool lacks_pages(const struct staging *g)
+{
+    return g->fill->next.staged.taken <
+           (is_patch(g) ? g->owner.number : g->owner.object.extent.count);
+}
+
+static bool take_record(struct staging *g, struct backup_record *out)
+{
+    if (g->count++ == LOAD_FILL_RECORDS_MAX) {
+        return fill_fail(g->fill, FILL_TOO_MANY);
+    }
+    return backup_record_take(&g->records, out) == STATUS_OK || fill_fail(g->fill, FILL_MALFORMED);
+}
+
+/* An extent never shrinks. An object that does gets a new one, and so comes whole. */
+static bool find_old(struct staging *g)
+{
+    struct fill *f = g->fill;
+    const struct object *new = &g->owner.object;
+    struct backup_key key = g->owner.key;
+    enum status status = STATUS_OK;
+    view_select(f->view, key.database);
+    do {
+        status = view_local_find(&f->shard->apply.view, key.name, &g->old);
+    } while (status == STATUS_NOT_CACHED && view_pause(f->view));
+    if (status == STATUS_NOT_CACHED) {
+        return false;
+    }
+    return (status == STATUS_OK &&
+            (f->shard->state.load.order.delta.flushed & 1u << key.database) == 0 &&
+            g->old.type == new->type &&object_has_pages(&g->old) &&
+            g->old.extent.count <= new->extent.count &&
+            (new->type != OBJECT_TYPE_STRING || string_size_of(&g->old) <= string_size_of(new))) ||
+           fill_fail(f, UNFIT);
+}
+
+/* Shows the verifier a page that the patch replaces. The next ones come with the same fetch. */
+static bool weigh_old_page(struct staging *g, struct verifier *before, uint32_t number)
+{
+    struct bytes rest = g->records;
+    struct backup_record r;
+    struct pages p;
+    pages_open(&p, g->fill->view, g->owner.key.name, &g->old.extent);
+    struct blob *page = pages_peek(&p, number);
+    for (unsigned i = 0;
+         page == NULL && i < PAGES_AHEAD_MAX && backup_record_take(&rest, &r) == STATUS_OK &&
+         r.kind == BACKUP_PATCH_PAGE && r.number < g->old.extent.count;
+         i++) {
+        blob_unref(pages_peek(&p, r.number));
+    }
+    page = page != NULL ? page : pages_get(&p, number);
+    if (page != NULL) {
+        verifier_page(before, number, blob_bytes(page));
+    }
+    blob_unref(page);
+    pages_close(&p);
+    return p.status == STATUS_OK;
+}
+
+static bool take_page(struct staging *g, struct verifier *after, struct verifier *before)
+{
+    struct loading_staged *staged = &g->fill->next.staged;
+    struct backup_record r;
+    if (!take_record(g, &r)) {
+        return false;
+    }
+    uint32_t number = is_patch(g) ? r.number : staged->taken;
+    if (r.kind != (is_patch(g) ? BACKUP_PATCH_PAGE : BACKUP_PAGE) || number < staged->open.count ||
+        number >= g->owner.object.extent.count) {
+        return fill_fail(g->fill, FILL_MALFORMED);
+    }
+    if (number > MAX(staged->open.count, g->old.extent.count)) {
+        return fill_fail(g->fill, UNFIT);
+    }
+    if (staged->taken++ == 0) {
+        staged->open = is_patch(g)
+                           ? g->old.extent
+                           : fill_new_extent(g->fill->shard, slot_of_key(g->owner.key.name));
+    }
+    staged->open.count = number + 1;
+    verifier_page(after, number, r.bytes);
+    struct effect e = {EFFECT_PAGE, .name = extent_page(&staged->open, number), .page = r.bytes};
+    if (number >= g->old.extent.count) {
+        return add_effect(g, STAGED_NEW_PAGE, &e);
+    }
+    return weigh_old_page(g, before, number) && add_effect(g, STAGED_CHANGED_PAGE, &e);
+}
+
+/* Takes as many of the owner's pages as are there. */
+static bool verify(struct staging *g)
+{
+    struct fill *f = g->fill;
+    struct verifier after;
+    struct verifier before;
+    static const struct object nothing = {.type = OBJECT_TYPE_STRING};
+    bool is_good = true;
+    verifier_open(&after, f->view->execution, &g->owner.object);
+    verifier_open(&before, f->view->execution, is_patch(g) ? &g->old : &nothing);
+    if (f->next.open_hash != 0) {
+        after.balance = f->next.balance;
+        before.balance = 0;
+    }
+    while (is_good && lacks_pages(g) && g->records.size > 0) {
+        is_good = take_page(g, &after, &before);
+    }
+    if (is_good && !lacks_pages(g) && !is_patch(g)) {
+        verifier_finish(&after, &g->arrived);
+    }
+    enum status old_status = verifier_close(&before);
+    enum status status = verifier_close(&after);
+    if (status == STATUS_NOT_CACHED || old_status == STATUS_NOT_CACHED) {
+        return fill_fail(f, NULL); /* Which error comes first must not depend on pauses. */
+    }
+    if (verifier_measures(f->view, &g->owner.object)) {
+        g->owner.object.item_bytes =
+            is_patch(g) ? g->old.item_bytes : tree_storable_bytes(after.item_bytes);
+    }
+    f->next.balance = after.balance - before.balance;
+    return is_good &&
+           ((status == STATUS_OK && old_status == STATUS_OK) || fill_fail(f, FILL_UNSOUND));
+}
+
+static bool take_object(struct staging *g, struct bytes encoded)
+{
+    struct fill *f = g->fill;
+    struct loading_staged *staged = &f->next.staged;
+    g->old = (struct object){0};
+    if ((g->owner.kind != BACKUP_OBJECT && !is_patch(g)) || !fill_fits_database(f, &g->owner)) {
+        return fill_fail(f, FILL_MALFORMED);
+    }
+    if ((is_patch(g) && !find_old(g)) || !verify(g)) {
+        return false;
+    }
+    if (lacks_pages(g)) {
+        f->next.open_hash = fill_hash_of(encoded);
+        return true;
+    }
+    struct effect put = {EFFECT_PUT, .key = g->owner.key.name, .object = g->owner.object};
+    put.object.extent = staged->open.count > g->old.extent.count ? staged->open : g->old.extent;
+    if (f->next.balance != 0 || put.object.extent.count != g->owner.object.extent.count) {
+        return fill_fail(f, UNFIT);
+    }
+    f->next.open_hash = 0;
+    staged->open = (struct extent){0};
+    staged->taken = 0;
+    return add_effect(g, STAGED_ROWS, &put);
+}
+
+/* ---- keys ------------------------------------------------------------------------------------ */
+
+/* A patch is checked against the stored object, so no earlier record may have the same key. */
+static bool follows_staged(struct staging *g)
+{
+    struct fill *f = g->fill;
+    struct blob *page = standby_get_staged(f->shard, f->next.staged.changes.count - 1);
+    bool follows = page != NULL && (bytes_compare(last_effect(page).key, g->owner.key.name) < 0 ||
+                                    fill_fail(f, FILL_MALFORMED));
+    blob_unref(page);
+    return follows;
+}
+
+static bool take_key(struct staging *g)
+{
+    struct fill *f = g->fill;
+    struct bytes encoded = g->records;
+    struct backup_key previous = g->owner.key;
+    bool has_previous = backup_has_key(g->owner.kind);
+    uint64_t last = f->next.last;
+    if (!take_record(g, &g->owner) ||
+        !(backup_has_key(g->owner.kind) || fill_fail(f, FILL_MALFORMED)) ||
+        !fill_check_key(f, g->owner.key, has_previous ? &previous : NULL) ||
+        (!has_previous && f->next.last == last && !follows_staged(g))) {
+        return false;
+    }
+    if (g->owner.kind == BACKUP_DELETED) {
+        return add_effect(g,
+                          STAGED_ROWS,
+                          &(struct effect){EFFECT_DELETE, .key = g->owner.key.name});
+    }
+    encoded.size -= g->records.size;
+    return take_object(g, encoded);
+}
+
+bool standby_stage(struct fill *f, struct bytes records)
+{
+    static const struct view_ops ops = {.get_page = get_arrived};
+    struct staging g = {{.ops = &ops}, .fill = f, .records = records};
+    struct shard *s = f->shard;
+    struct bytes open = f->head.open;
+    buf_init(&g.page, BUF_UNBOUNDED);
+    bool is_good = open.size == 0 || (backup_record_take(&open, &g.owner) == STATUS_OK
+                                          ? take_object(&g, f->head.open)
+                                          : fill_fail(f, FILL_MALFORMED));
+    while (is_good && g.records.size > 0) {
+        is_good = take_key(&g);
+    }
+    is_good = is_good && close_page(&g);
+    struct blob **pages = (void *)f->pages.data;
+    view_select(f->view, DATABASE_STAGED);
+    for (size_t i = 0; is_good && i < f->pages.size / sizeof(struct blob *); i++) {
+        fill_add_page(s, &f->next.staged.changes, s->state.range.first, blob_ref(pages[i]));
+    }
+    blob_unref(g.lent);
+    buf_deinit(&g.page);
+    return is_good;
+}

@@ -1,0 +1,59 @@
+/* A group's part in a load that takes deltas (format/loading.h). */
+#ifndef SHARD_STANDBY_STANDBY_H
+#define SHARD_STANDBY_STANDBY_H
+
+#include "shard/shard_internal.h"
+
+struct fill;
+
+/*
+ * A staged page has the number of a database, one of these, and then effects, whose own field for
+ * the database cannot name the tree. The numbers are stored, so only append to them.
+ */
+enum staged_kind {
+    STAGED_ROWS = 1,
+    STAGED_NEW_PAGE = 2, /* It counts as garbage until its object's row follows. */
+    STAGED_CHANGED_PAGE = 3,
+};
+#define STAGED_HEADER_BYTES 2u
+
+/* ---- stage.c --------------------------------------------------------------------------------- */
+
+/* Checks the records of a FILL, which may pause, and then stages their changes. */
+MUST_CHECK bool standby_stage(struct fill *f, struct bytes records);
+
+/* ---- apply.c --------------------------------------------------------------------------------- */
+
+/* Returns a new reference to a staged page, or NULL as pages_get does. It selects that database. */
+struct blob *standby_get_staged(struct shard *s, uint32_t number);
+/* Applies the next of the staged changes. False means NOT_CACHED, and that nothing has changed. */
+MUST_CHECK bool standby_apply(struct shard *s);
+/* Has a leader propose that, until none is left. */
+void standby_propose(struct shard *s);
+/* Returns true if the key has some pages of a delta, and still its earlier row. */
+bool standby_is_patching(const struct shard *s, struct view_local *v, struct bytes key);
+
+/* ---- stages.c -------------------------------------------------------------------------------- */
+
+/* Follows an order about a delta of the present load, if it fits. False means NOT_CACHED. */
+MUST_CHECK bool standby_follow(struct shard *s, const struct loading_order *order);
+/* Returns false if a delta keeps the load from going to the phase of this order. */
+bool standby_may_leave(const struct shard *s, const struct loading_order *order);
+/* Notes that the group may have lost entries. */
+void standby_recovered(struct shard *s);
+/* Returns the error for a client's command, or NULL. A PREPARE must be in s->args. */
+const char *standby_refusal(const struct shard *s, const struct command *command);
+
+/* Returns true while clients must not see the rows (STANDBY-3). */
+static inline bool standby_holds(const struct shard *s)
+{
+    return s->state.load.order.delta.stage >= DELTA_HOLDING && s->options.group != 0;
+}
+
+static inline bool standby_holds_read(const struct shard *s, const struct command *command)
+{
+    return standby_holds(s) && command->argument != ARGUMENT_LOAD &&
+           command->id != COMMAND_ID_REVOKE;
+}
+
+#endif
