@@ -5,6 +5,7 @@ fuzz_targets = {
     'census': 'evict',
     'clients': 'node',
     'config': 'command',
+    'deltas': 'backup',
     'doctor': 'doctor',
     'dump': 'command',
     'entry': 'format',

@@ -240,6 +240,33 @@ static void begin_pass(struct backup_chain *c)
         (struct pass){.owner = c->catalog_owner, .first = POSITION_CATALOG, .end = POSITION_KEYS};
 }
 
+/* Gives a chain whose files were opened with the status s, or closes it. */
+static enum status complete(struct backup_chain *c,
+                            enum status s,
+                            struct backup_chain **out_chain,
+                            struct error *error)
+{
+    if (s == STATUS_OK) {
+        s = link_files(c, error);
+    }
+    if (s != STATUS_OK) {
+        backup_chain_close(c);
+        return s;
+    }
+    c->summary.missing_slots = SLOT_COUNT;
+    for (struct file *f = c->files; f < c->files + c->count; f++) {
+        summarize(&c->summary, f->manifest);
+        if (!f->is_base) {
+            claim(c, f);
+            c->summary.settings.event_flags |= f->manifest->settings.event_flags;
+        }
+    }
+    choose_limit(c);
+    begin_pass(c);
+    *out_chain = c;
+    return STATUS_OK;
+}
+
 enum status backup_chain_open(struct backup_source *const *sources,
                               size_t count,
                               struct bytes secret,
@@ -262,25 +289,27 @@ enum status backup_chain_open(struct backup_source *const *sources,
                           f->name);
         }
     }
-    if (s == STATUS_OK) {
-        s = link_files(c, error);
-    }
-    if (s != STATUS_OK) {
-        backup_chain_close(c);
-        return s;
-    }
-    c->summary.missing_slots = SLOT_COUNT;
-    for (struct file *f = c->files; f < c->files + count; f++) {
-        summarize(&c->summary, f->manifest);
-        if (!f->is_base) {
-            claim(c, f);
-            c->summary.settings.event_flags |= f->manifest->settings.event_flags;
-        }
-    }
-    choose_limit(c);
-    begin_pass(c);
-    *out_chain = c;
-    return STATUS_OK;
+    return complete(c, s, out_chain, error);
+}
+
+enum status backup_chain_open_one(struct backup_source *source,
+                                  struct bytes secret,
+                                  struct backup_key_cache *keys,
+                                  struct backup_chain **out_chain,
+                                  struct error *error)
+{
+    struct backup_chain *c = mem_alloc_zero(sizeof *c + sizeof c->files[0]);
+    struct file *f = &c->files[c->count++];
+    f->name = source->name;
+    enum status s = backup_reader_open_cached(source, secret, keys, &f->reader, error);
+    f->manifest = s == STATUS_OK ? backup_reader_manifest(f->reader) : NULL;
+    return complete(c, s, out_chain, error);
+}
+
+const struct backup_manifest *backup_chain_manifest(const struct backup_chain *c)
+{
+    ensure(c->count == 1);
+    return c->files[0].manifest;
 }
 
 void backup_chain_close(struct backup_chain *c)
@@ -362,7 +391,7 @@ static enum status step(struct file *f, struct error *error)
     enum status s = STATUS_OK;
     do {
         s = backup_reader_next(f->reader, &f->record, error);
-    } while (s == STATUS_OK && f->record.kind == BACKUP_PAGE);
+    } while (s == STATUS_OK && backup_is_page(f->record.kind));
     if (s != STATUS_OK) {
         f->position = POSITION_END;
     } else if (backup_has_key(f->record.kind)) {
@@ -489,11 +518,11 @@ enum status backup_chain_next(struct backup_chain *c,
         return s;
     }
     if (p->pages_due > 0) {
-        ensure(out_record->kind == BACKUP_PAGE);
+        ensure(backup_is_page(out_record->kind));
         p->pages_due--;
     } else {
         *out_record = p->lender->record;
-        p->pages_due = out_record->object.extent.count;
+        p->pages_due = backup_pages_after(out_record);
         p->expiring_hashes += out_record->object.fields.count > 0;
     }
     p->counted_bytes += counted_bytes_of(&p->lender->record, out_record);

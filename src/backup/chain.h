@@ -47,6 +47,14 @@ MUST_CHECK enum status backup_chain_open(struct backup_source *const *sources,
                                          struct bytes secret,
                                          struct backup_chain **out_chain,
                                          struct error *error);
+/* Does the same for one file. This may be a delta, whose records then come as they are. */
+MUST_CHECK enum status backup_chain_open_one(struct backup_source *source,
+                                             struct bytes secret,
+                                             struct backup_key_cache *keys,
+                                             struct backup_chain **out_chain,
+                                             struct error *error);
+/* The chain must have one file. */
+const struct backup_manifest *backup_chain_manifest(const struct backup_chain *c);
 /* The chain may be NULL. */
 void backup_chain_close(struct backup_chain *c);
 

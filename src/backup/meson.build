@@ -15,6 +15,8 @@ backup_lib = static_library(
         'settings.c',
         'take.c',
         'tally.c',
+        'timeline.c',
+        'timestamp.c',
         'versions.c',
         'writer.c',
     ),

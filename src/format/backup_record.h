@@ -47,6 +47,17 @@ static inline bool backup_has_key(enum backup_kind kind)
            kind == BACKUP_PATCH;
 }
 
+static inline bool backup_is_page(enum backup_kind kind)
+{
+    return kind == BACKUP_PAGE || kind == BACKUP_PATCH_PAGE;
+}
+
+/* Returns how many pages follow the record. */
+static inline uint32_t backup_pages_after(const struct backup_record *r)
+{
+    return r->kind == BACKUP_PATCH ? r->number : r->object.extent.count;
+}
+
 /* Orders keys like their rows: by database, place and name. */
 int backup_key_compare(struct backup_key a, struct backup_key b);
 

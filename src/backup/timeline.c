@@ -1,0 +1,449 @@
+#include "backup/timeline.h"
+
+#include <inttypes.h>
+
+#include "backup/timestamp.h"
+#include "base/mem.h"
+
+/* ---- names ----------------------------------------------------------------------------------- */
+
+enum status timeline_list(struct timeline *t)
+{
+    return backup_directory_list(t->directory, &t->listing, t->error);
+}
+
+/* Returns the index of the first file of this cut or a later one. */
+static size_t seek(const struct timeline *t, uint64_t sequence)
+{
+    size_t low = 0;
+    for (size_t high = t->listing.count; low < high;) {
+        size_t middle = low + (high - low) / 2;
+        if (t->listing.files[middle].sequence < sequence) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
+static const struct backup_file *first_of(const struct timeline *t, uint64_t sequence)
+{
+    size_t i = seek(t, sequence);
+    return i < seek(t, sequence + 1) ? &t->listing.files[i] : NULL;
+}
+
+static bool is_listed(const struct timeline *t, struct backup_file name)
+{
+    for (size_t i = seek(t, name.sequence); i < seek(t, name.sequence + 1); i++) {
+        if (t->listing.files[i].time_ms == name.time_ms &&
+            t->listing.files[i].is_delta == name.is_delta) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool timeline_breaks_after(const struct timeline *t, const struct moment *at)
+{
+    const struct backup_file *next = first_of(t, at->sequence + 1);
+    return next != NULL && !next->is_delta;
+}
+
+static enum status refuse_missing(struct timeline *t, struct backup_file name)
+{
+    return error_set(t->error,
+                     STATUS_INCOMPLETE,
+                     "%s is missing from %s",
+                     backup_file_name(name).text,
+                     t->directory->name);
+}
+
+static enum status refuse_foreign(struct timeline *t,
+                                  struct backup_file name,
+                                  struct backup_file base)
+{
+    return error_set(t->error,
+                     STATUS_INVALID,
+                     "%s does not build on %s: one of them is of another cluster or directory",
+                     backup_file_name(name).text,
+                     backup_file_name(base).text);
+}
+
+/* ---- files ----------------------------------------------------------------------------------- */
+
+static void stop_reading(struct timeline_file *f)
+{
+    backup_chain_close(f->chain);
+    f->chain = NULL;
+}
+
+void timeline_close(struct timeline *t, struct timeline_file *f)
+{
+    stop_reading(f);
+    if (f->source != NULL) {
+        t->directory->close(t->directory, f->source);
+        f->source = NULL;
+    }
+}
+
+static enum status identify(struct timeline *t, struct timeline_file *f)
+{
+    const struct backup_manifest *m = backup_chain_manifest(f->chain);
+    struct backup_file own = backup_file_of(m);
+    struct moment moment = {.sequence = own.sequence,
+                            .time_ms = own.time_ms,
+                            .operations = backup_chain_summary(f->chain)->operations};
+    memcpy(moment.id, m->id, sizeof moment.id);
+    memcpy(moment.cluster, m->cluster, sizeof moment.cluster);
+    if (own.sequence != f->name.sequence || own.time_ms != f->name.time_ms ||
+        own.is_delta != f->name.is_delta) {
+        return error_set(t->error,
+                         STATUS_INVALID,
+                         "%s: it has the contents of %s",
+                         f->source->name,
+                         own.sequence > 0 ? backup_file_name(own).text
+                                          : "a backup without --follow");
+    }
+    if (f->moment.sequence != 0 && !moment_equal(&f->moment, &moment)) {
+        return error_set(t->error,
+                         STATUS_CORRUPT,
+                         "%s: it has changed since it was checked",
+                         f->source->name);
+    }
+    f->moment = moment;
+    return STATUS_OK;
+}
+
+/* The caller closes the file, also after a failure. */
+static enum status read_manifest(struct timeline *t, struct timeline_file *f)
+{
+    enum status s = STATUS_OK;
+    if (f->source == NULL) {
+        s = t->directory->open(t->directory, backup_file_name(f->name).text, &f->source, t->error);
+    }
+    if (s != STATUS_OK) {
+        return s == STATUS_NOT_FOUND ? refuse_missing(t, f->name) : s;
+    }
+    s = backup_chain_open_one(f->source, t->secret, &t->keys, &f->chain, t->error);
+    return s == STATUS_OK ? identify(t, f) : s;
+}
+
+enum status timeline_open(struct timeline *t, struct timeline_file *f)
+{
+    if (f->chain != NULL) {
+        return STATUS_OK;
+    }
+    enum status s = read_manifest(t, f);
+    s = s == STATUS_OK ? backup_chain_check(f->chain, t->error) : s;
+    if (s != STATUS_OK) {
+        timeline_close(t, f);
+        return s;
+    }
+    const struct backup_manifest *m = backup_chain_manifest(f->chain);
+    const struct backup_counts *counts = &backup_chain_summary(f->chain)->counts;
+    f->has_users = counts->records[BACKUP_USERS] > 0;
+    f->is_empty = !m->has_catalog && m->flushed == 0 && counts->bytes == 0;
+    return STATUS_OK;
+}
+
+/* Returns the moment that an open delta builds on, without its counter. */
+static struct moment base_of(const struct timeline_file *f)
+{
+    const struct backup_manifest *m = backup_chain_manifest(f->chain);
+    struct moment base = {.sequence = m->sequence - 1, .time_ms = m->base_time_ms};
+    memcpy(base.id, m->base, sizeof base.id);
+    memcpy(base.cluster, m->cluster, sizeof base.cluster);
+    return base;
+}
+
+static struct backup_file delta_of(const struct moment *m)
+{
+    return (struct backup_file){m->sequence, m->time_ms, .is_delta = true};
+}
+
+static bool is_same_cluster(const struct moment *a, const struct moment *b)
+{
+    return memcmp(a->cluster, b->cluster, sizeof a->cluster) == 0;
+}
+
+/* This is what the front of a file says. Both are no moment if it cannot be read. */
+struct front {
+    struct moment moment;
+    struct moment base;
+};
+
+static struct front peek(struct timeline *t, struct backup_file name)
+{
+    struct timeline_file f = {.name = name};
+    struct front front = {0};
+    if (read_manifest(t, &f) == STATUS_OK) {
+        front = (struct front){f.moment, name.is_delta ? base_of(&f) : front.base};
+    }
+    timeline_close(t, &f);
+    return front;
+}
+
+/* Names what is missing between a cut and a later file, or returns OK if all is after the time. */
+static enum status check_gap(struct timeline *t,
+                             uint64_t sequence,
+                             struct backup_file later,
+                             uint64_t time_ms)
+{
+    struct moment base = peek(t, later).base;
+    if (base.sequence == sequence + 1) {
+        return base.time_ms > time_ms ? STATUS_OK : refuse_missing(t, delta_of(&base));
+    }
+    return error_set(t->error,
+                     STATUS_INCOMPLETE,
+                     "the files from %010" PRIu64 "-* up to the one before %s are missing from %s",
+                     sequence + 1,
+                     backup_file_name(later).text,
+                     t->directory->name);
+}
+
+/* ---- the path to a moment -------------------------------------------------------------------- */
+
+static void forget_path(struct timeline *t)
+{
+    while (t->path_count > 0) {
+        timeline_close(t, &t->path[--t->path_count]);
+    }
+    mem_free(t->path);
+    t->path = NULL;
+}
+
+void timeline_deinit(struct timeline *t)
+{
+    forget_path(t);
+    backup_listing_deinit(&t->listing);
+}
+
+/*
+ * Returns the last file up to the time, or NULL. Numbers and times disagree on that after a clock
+ * was set back, or the numbering began anew. Counters rise in both cases.
+ */
+static const struct backup_file *last_until(struct timeline *t, uint64_t time_ms)
+{
+    const struct backup_file *by_number = NULL;
+    const struct backup_file *by_time = NULL;
+    for (size_t i = 0; i < t->listing.count; i++) {
+        const struct backup_file *f = &t->listing.files[i];
+        if (f->time_ms <= time_ms) {
+            by_number = f;
+            by_time = by_time == NULL || f->time_ms >= by_time->time_ms ? f : by_time;
+        }
+    }
+    if (by_time == by_number || by_time->time_ms == time_ms) {
+        return by_time;
+    }
+    struct moment numbered = peek(t, *by_number).moment;
+    struct moment timed = peek(t, *by_time).moment;
+    /* One that cannot be read is chosen, so that it is refused and not passed over. */
+    bool is_timed = timed.sequence == 0 || timed.operations > numbered.operations;
+    return is_timed && numbered.sequence != 0 ? by_time : by_number;
+}
+
+static enum status choose(struct timeline *t, uint64_t time_ms, struct backup_file *out_name)
+{
+    const struct backup_file *last = last_until(t, time_ms);
+    if (t->listing.count == 0) {
+        return error_set(
+            t->error,
+            STATUS_INCOMPLETE,
+            "%s has no file of `dougong backup --follow`; name other backups one by one",
+            t->directory->name);
+    }
+    if (last == NULL) {
+        return error_set(t->error,
+                         STATUS_INCOMPLETE,
+                         "%s has no moment up to %s: its first file is of %s",
+                         t->directory->name,
+                         timestamp_text(time_ms).text,
+                         timestamp_text(t->listing.files[0].time_ms).text);
+    }
+    *out_name = *last;
+    size_t next = seek(t, last->sequence + 1);
+    if (last->time_ms == time_ms || next == t->listing.count ||
+        first_of(t, last->sequence + 1) != NULL || t->listing.files[next].time_ms < last->time_ms) {
+        return STATUS_OK;
+    }
+    return check_gap(t, last->sequence, t->listing.files[next], time_ms);
+}
+
+/* A full backup saves all earlier files, but its copy may still be under way. */
+static enum status open_cut(struct timeline *t, struct backup_file name, struct timeline_file *f)
+{
+    struct backup_file full = {name.sequence, name.time_ms, .is_delta = false};
+    name.is_delta = true;
+    if (is_listed(t, full)) {
+        *f = (struct timeline_file){.name = full};
+        enum status s = timeline_open(t, f);
+        if (s == STATUS_OK || !is_listed(t, name) || first_of(t, name.sequence - 1) == NULL) {
+            return s;
+        }
+    }
+    *f = (struct timeline_file){.name = name.sequence > 1 ? name : full};
+    return is_listed(t, name) ? timeline_open(t, f) : refuse_missing(t, f->name);
+}
+
+/* Pruning begins with the latest deltas of a chain, so those are held first (REPLAY-2). */
+static enum status step_back(struct timeline *t)
+{
+    struct timeline_file *delta = &t->path[t->path_count - 1];
+    struct moment base = base_of(delta);
+    stop_reading(delta);
+    if (t->path_count > t->held_files_max) {
+        timeline_close(t, delta);
+    }
+    struct timeline_file *f = &t->path[t->path_count++];
+    const struct backup_file *other = first_of(t, base.sequence);
+    enum status s = open_cut(t, delta_of(&base), f);
+    if (s != STATUS_OK) {
+        return other != NULL && !is_listed(t, f->name) ? refuse_foreign(t, delta->name, *other) : s;
+    }
+    return moment_equal(&base, &f->moment) && is_same_cluster(&base, &f->moment)
+               ? STATUS_OK
+               : refuse_foreign(t, delta->name, f->name);
+}
+
+enum status timeline_find_path(struct timeline *t, uint64_t time_ms)
+{
+    struct backup_file name = {0};
+    forget_path(t);
+    enum status s = choose(t, time_ms, &name);
+    if (s != STATUS_OK) {
+        return s;
+    }
+    t->path = mem_alloc((t->listing.count + 1) * sizeof *t->path);
+    t->path_count = 1;
+    s = open_cut(t, name, t->path);
+    while (s == STATUS_OK && t->path[t->path_count - 1].name.is_delta) {
+        ensure(t->path_count <= t->listing.count);
+        s = step_back(t);
+    }
+    return s;
+}
+
+/* ---- going on from a moment ------------------------------------------------------------------ */
+
+static enum status open_successor(struct timeline *t,
+                                  const struct moment *at,
+                                  struct timeline_file *f)
+{
+    enum status s = STATUS_NOT_FOUND;
+    for (size_t i = seek(t, at->sequence + 1);
+         i < seek(t, at->sequence + 2) && t->listing.files[i].is_delta;
+         i++) {
+        *f = (struct timeline_file){.name = t->listing.files[i]};
+        s = timeline_open(t, f);
+        if (s != STATUS_OK) {
+            continue;
+        }
+        struct moment base = base_of(f);
+        if (moment_equal(&base, at) && is_same_cluster(&base, at)) {
+            return STATUS_OK;
+        }
+        timeline_close(t, f);
+        bool is_outdated = is_same_cluster(&base, at) && f->moment.operations < at->operations;
+        s = is_outdated ? STATUS_NOT_FOUND
+                        : error_set(t->error,
+                                    STATUS_INVALID,
+                                    "%s does not build on the standby's moment: it is of another "
+                                    "cluster or directory",
+                                    backup_file_name(f->name).text);
+    }
+    return s;
+}
+
+/* Returns OK if a file is later than the moment, and NOT_FOUND if not (REPLAY-4). */
+static enum status check_later(struct timeline *t, const struct moment *at, struct backup_file name)
+{
+    struct timeline_file f = {.name = name};
+    if (at->sequence == 0) {
+        return STATUS_OK;
+    }
+    enum status s = read_manifest(t, &f);
+    timeline_close(t, &f);
+    if (s != STATUS_OK) {
+        return s;
+    }
+    if (!is_same_cluster(&f.moment, at)) {
+        return error_set(t->error,
+                         STATUS_INVALID,
+                         "%s is of another cluster than the standby's data",
+                         backup_file_name(name).text);
+    }
+    bool is_later = f.moment.operations > at->operations ||
+                    (name.sequence > at->sequence && name.time_ms >= at->time_ms);
+    return is_later ? STATUS_OK : STATUS_NOT_FOUND;
+}
+
+/* No delta follows the moment. Returns NOT_FOUND if that is because nothing does. */
+static enum status check_end(struct timeline *t, const struct moment *at)
+{
+    const struct backup_file *last = last_until(t, TIMELINE_LATEST);
+    if (last == NULL || (last->sequence == at->sequence && last->time_ms == at->time_ms)) {
+        return STATUS_NOT_FOUND;
+    }
+    enum status s = check_later(t, at, *last);
+    if (s != STATUS_OK) {
+        return s;
+    }
+    if (last->sequence <= at->sequence || first_of(t, at->sequence + 1) != NULL) {
+        return error_set(t->error,
+                         STATUS_INCOMPLETE,
+                         "no delta leads from the standby's moment to %s",
+                         backup_file_name(*last).text);
+    }
+    return check_gap(t, at->sequence, t->listing.files[seek(t, at->sequence + 1)], TIMELINE_LATEST);
+}
+
+enum status timeline_next_delta(struct timeline *t,
+                                const struct moment *at,
+                                struct timeline_file *out_file)
+{
+    struct timeline_file next;
+    enum status s = open_successor(t, at, out_file);
+    while (s == STATUS_OK && out_file->is_empty &&
+           open_successor(t, &out_file->moment, &next) == STATUS_OK) {
+        timeline_close(t, out_file);
+        *out_file = next;
+    }
+    return s == STATUS_NOT_FOUND ? check_end(t, at) : s;
+}
+
+enum status timeline_later_full(struct timeline *t,
+                                const struct moment *at,
+                                struct timeline_file *out_file)
+{
+    struct error first = {.code = STATUS_NOT_FOUND};
+    for (size_t i = t->listing.count; i-- > 0;) {
+        struct backup_file name = t->listing.files[i];
+        if (name.is_delta || (name.sequence <= at->sequence && name.time_ms <= at->time_ms)) {
+            continue;
+        }
+        *out_file = (struct timeline_file){.name = name};
+        enum status s = check_later(t, at, name);
+        s = s == STATUS_OK ? timeline_open(t, out_file) : s;
+        if (s == STATUS_OK) {
+            return s;
+        }
+        if (s != STATUS_NOT_FOUND && first.code == STATUS_NOT_FOUND) {
+            first = *t->error;
+        }
+    }
+    *t->error = first;
+    return first.code;
+}
+
+uint64_t timeline_last_operations(struct timeline *t, const struct moment *at)
+{
+    for (size_t i = t->listing.count; i-- > seek(t, at->sequence + 1);) {
+        struct moment last = peek(t, t->listing.files[i]).moment;
+        if (last.sequence != 0 && is_same_cluster(&last, at)) {
+            return MAX(last.operations, at->operations);
+        }
+    }
+    return at->operations;
+}

@@ -1,0 +1,81 @@
+/*
+ * A timeline finds the files of a directory that lead to a moment, and checks them. The directory
+ * may be a copy that is under way, so a name is only a hint: the ids in the files decide
+ * (REPLAY-1).
+ *
+ * Errors name the file. They are those of backup/reader.h, INCOMPLETE for a file that is missing,
+ * and INVALID for one that is foreign.
+ */
+#ifndef BACKUP_TIMELINE_H
+#define BACKUP_TIMELINE_H
+
+#include "backup/chain.h"
+#include "backup/directory.h"
+
+#define TIMELINE_LATEST UINT64_MAX
+
+/* This is the state that a cluster had at a cut. */
+struct moment {
+    uint8_t id[BACKUP_ID_BYTES];
+    uint8_t cluster[BACKUP_ID_BYTES];
+    uint64_t sequence; /* 0 stands for no moment. */
+    uint64_t time_ms;
+    uint64_t operations; /* the highest of all groups */
+};
+
+static inline bool moment_equal(const struct moment *a, const struct moment *b)
+{
+    return a->sequence == b->sequence && memcmp(a->id, b->id, sizeof a->id) == 0;
+}
+
+struct timeline_file {
+    struct backup_file name;
+    /* These three are known once it has been open. */
+    struct moment moment;
+    bool has_users;
+    bool is_empty;                /* It is a delta that changes nothing. */
+    struct backup_source *source; /* While this is held, pruning does no harm. */
+    struct backup_chain *chain;   /* NULL unless it is open */
+};
+
+/* A timeline begins as all zeros but for the first fields. */
+struct timeline {
+    struct backup_directory *directory;
+    struct bytes secret;
+    struct error *error;
+    size_t held_files_max;
+    struct backup_listing listing;
+    /* The path begins with the file of its moment, and goes back to a full backup, which is open.
+     */
+    struct timeline_file *path;
+    size_t path_count;
+    /* private */
+    struct backup_key_cache keys;
+};
+
+void timeline_deinit(struct timeline *t);
+/* Reads the names anew. The other calls go by them. */
+MUST_CHECK enum status timeline_list(struct timeline *t);
+/* Checks a whole file, unless it is open. After a failure it is closed. */
+MUST_CHECK enum status timeline_open(struct timeline *t, struct timeline_file *f);
+void timeline_close(struct timeline *t, struct timeline_file *f);
+
+/* Finds and checks the path to the last moment up to the time. */
+MUST_CHECK enum status timeline_find_path(struct timeline *t, uint64_t time_ms);
+/*
+ * Opens the delta that follows a moment, passing over empty ones. Returns NOT_FOUND if the
+ * directory has nothing later.
+ */
+MUST_CHECK enum status timeline_next_delta(struct timeline *t,
+                                           const struct moment *at,
+                                           struct timeline_file *out_file);
+/* Opens the latest whole full backup behind a moment, which may be none. Likewise NOT_FOUND. */
+MUST_CHECK enum status timeline_later_full(struct timeline *t,
+                                           const struct moment *at,
+                                           struct timeline_file *out_file);
+/* Returns true if the cut after a moment has a full backup and no delta. */
+bool timeline_breaks_after(const struct timeline *t, const struct moment *at);
+/* Returns the highest counter that the moment's cluster is known to have reached, then or later. */
+uint64_t timeline_last_operations(struct timeline *t, const struct moment *at);
+
+#endif
