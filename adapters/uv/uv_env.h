@@ -84,4 +84,7 @@ void uv_env_stop(struct uv_env *env);
  */
 void uv_env_destroy(struct uv_env *env);
 
+/* Raises the limit of open files and returns how many connections it leaves room for. */
+unsigned uv_raise_file_limit(void);
+
 #endif

@@ -85,8 +85,6 @@ static inline struct uv_env *uv_env_of(struct env *env)
 
 /* Returns the message for a libuv error code or an errno, in static memory. */
 const char *uv_errno_text(int error);
-/* Raises the limit of open files and returns how many connections it leaves room for. */
-unsigned uv_raise_file_limit(void);
 
 /* uv_address.c converts addresses. */
 struct uv_address {

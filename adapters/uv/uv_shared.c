@@ -16,6 +16,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "uv_env.h"
 #include "uv_internal.h"
 
 #define PORTS_MAX 128u

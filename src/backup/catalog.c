@@ -61,7 +61,9 @@ enum status backup_catalog_scripts(struct client_link *link,
     return STATUS_OK;
 }
 
-enum status backup_catalog_store(struct client_link *link, const struct backup_record *record)
+enum status backup_catalog_store(struct client_link *link,
+                                 const struct backup_record *record,
+                                 uint64_t attempt)
 {
     static const char *const kinds[BACKUP_KIND_END] = {
         [BACKUP_SCRIPT] = "SCRIPT",
@@ -71,5 +73,8 @@ enum status backup_catalog_store(struct client_link *link, const struct backup_r
     const char *kind = kinds[record->kind];
     ensure(kind != NULL);
     struct client_reply r;
+    if (attempt != 0 && record->kind != BACKUP_SCRIPT) {
+        return client_call(link, &r, &record->bytes, "STANDBY STORE %" PRIu64 " %s", attempt, kind);
+    }
     return client_call(link, &r, &record->bytes, "CATALOG STORE %s", kind);
 }

@@ -39,9 +39,10 @@ MUST_CHECK enum status backup_catalog_scripts(struct client_link *link,
                                               struct buf *records);
 /*
  * Stores a SCRIPT, LIBRARIES or USERS record, on a connection that loads. The users take effect as
- * the load ends.
+ * the load ends. With the attempt of a delta, they and the libraries are part of that.
  */
 MUST_CHECK enum status backup_catalog_store(struct client_link *link,
-                                            const struct backup_record *record);
+                                            const struct backup_record *record,
+                                            uint64_t attempt);
 
 #endif

@@ -61,6 +61,25 @@ void feed_deinit(struct feed *f)
     buf_deinit(&f->head);
 }
 
+void feed_restart(struct feed *f, struct backup_chain *chain, uint64_t attempt)
+{
+    feed_deinit(f);
+    feed_init(f);
+    f->chain = chain;
+    f->attempt = attempt;
+    f->next = (struct feed_cursor){0};
+    f->window_offset = f->catalog_bytes = 0;
+    f->has_catalog_record = f->is_at_end = false;
+    if (chain != NULL) {
+        backup_chain_rewind(chain);
+    }
+}
+
+bool feed_has_flights(const struct feed *f)
+{
+    return f->flight_count > 0;
+}
+
 void feed_note(struct feed *f, const struct loading_report *report)
 {
     for (uint32_t slot = report->range.first; slot < report->range.end; slot++) {
@@ -125,15 +144,15 @@ static enum status read_record(struct feed *f)
         f->has_bad_file = !f->is_at_end;
         return s;
     }
-    if (r->kind == BACKUP_OBJECT && pin_expiry(f, r)) {
+    if (backup_has_key(r->kind) && pin_expiry(f, r)) {
         backup_record_append(&f->window, r);
         return STATUS_OK;
     }
-    if (r->kind == BACKUP_OBJECT || r->kind == BACKUP_PAGE) {
+    if (backup_has_key(r->kind) || backup_is_page(r->kind)) {
         buf_append_bytes(&f->window, backup_chain_encoded(f->chain));
         return STATUS_OK;
     }
-    s = backup_catalog_store(f->link, r);
+    s = backup_catalog_store(f->link, r, f->attempt);
     f->has_catalog_record = s != STATUS_OK;
     if (s == STATUS_OK) {
         f->catalog_bytes += backup_chain_encoded(f->chain).size;
@@ -164,10 +183,10 @@ static enum status look_ahead(struct feed *f, struct ahead *out)
     size_t before = rest.size;
     enum status s = backup_record_take(&rest, &r);
     /* The chain has checked both. */
-    ensure(s == STATUS_OK && (r.kind == BACKUP_PAGE) == (f->next.pages_left > 0));
+    ensure(s == STATUS_OK && backup_is_page(r.kind) == (f->next.pages_left > 0));
     out->size = before - rest.size;
-    out->pages = r.object.extent.count;
-    out->slot = r.kind == BACKUP_OBJECT ? slot_of_key(r.key.name) : f->next.slot;
+    out->pages = backup_pages_after(&r);
+    out->slot = backup_has_key(r.kind) ? slot_of_key(r.key.name) : f->next.slot;
     out->group = f->groups[out->slot];
     return STATUS_OK;
 }
@@ -211,7 +230,7 @@ static enum status send_fill(struct feed *f,
     struct backup_record owner;
     struct bytes records = fill->open.size > 0 ? fill->open : window_from(f, from);
     enum status s = backup_record_take(&records, &owner);
-    ensure(s == STATUS_OK && owner.kind == BACKUP_OBJECT);
+    ensure(s == STATUS_OK && backup_has_key(owner.kind));
     buf_clear(&f->head, SIZE_MAX);
     loading_fill_append(&f->head, fill);
     struct bytes args[] = {
@@ -229,7 +248,7 @@ static enum status launch(struct feed *f, const struct ahead *a)
     uint32_t flight = (f->oldest + f->flight_count++) % FEED_FLIGHTS_MAX;
     uint64_t piece_bytes = MIN((uint64_t)f->batch_bytes * PIECE_BATCHES, f->allowed.bytes / 2);
     uint64_t from = f->next.offset;
-    struct loading_fill fill = {.after = f->positions[a->group]};
+    struct loading_fill fill = {.after = f->positions[a->group], .attempt = f->attempt};
     enum status s = STATUS_OK;
     f->flights[flight].start = f->next;
     if (f->next.open != NULL) {

@@ -22,6 +22,7 @@ struct feed {
     struct client_link *link;
     struct backup_chain *chain;
     uint32_t batch_bytes;
+    uint64_t attempt;    /* of the delta that the records belong to, or 0 */
     uint64_t sent_bytes; /* that were acknowledged */
     bool has_bad_file;   /* The last failure was the chain's, and will not pass. */
     struct feed_cursor next;
@@ -47,6 +48,9 @@ struct feed {
 
 void feed_init(struct feed *f);
 void feed_deinit(struct feed *f);
+/* Begins anew at the front of a chain, which may be NULL. */
+void feed_restart(struct feed *f, struct backup_chain *chain, uint64_t attempt);
+bool feed_has_flights(const struct feed *f);
 /* Call this for every group before each feed_run. */
 void feed_note(struct feed *f, const struct loading_report *report);
 /*

@@ -11,6 +11,7 @@ backup_lib = static_library(
         'manifest.c',
         'ports.c',
         'reader.c',
+        'replay.c',
         'restore.c',
         'settings.c',
         'take.c',

@@ -8,44 +8,17 @@
 #include <stdio.h>
 
 #include "backup/catalog.h"
-#include "backup/feed.h"
 #include "backup/flush.h"
+#include "backup/restore_steps.h"
 #include "backup/settings.h"
 #include "base/level.h"
 #include "base/mem.h"
-#include "client/retry.h"
 
 #define PATIENCE_MS 60000u
 #define GO_ON "run the same command again to go on, or give the restore up with --abort"
 
-/* This sums up the reports of all groups. */
-struct survey {
-    struct loading_state decided; /* by the metadata group */
-    uint64_t keys[DATABASES_STORED];
-    uint64_t count; /* of keys, marks and leases */
-    uint64_t bytes;
-    uint64_t counter; /* the highest */
-    unsigned level;   /* the lowest, because each group checks records by its own */
-    bool has_writes;
-};
-
 /* The floor that is advised lies this far above a backup's tokens: twelve days of a clock. */
 #define FLOOR_MARGIN (UINT64_C(1) << 40)
-
-struct restore {
-    struct client_link *link;
-    const struct restore_options *options;
-    const struct backup_summary *summary;
-    char id[LOAD_ID_BYTES_MAX + 1];
-    uint32_t number;        /* of the load, once this call has had a part in it */
-    uint64_t lock_delay_ms; /* that the cluster has taken */
-    struct client_retry retry;
-    enum status (*attempt)(struct restore *r);
-    bool has_sent_end;
-    bool was_complete;
-    struct survey survey;
-    struct feed feed;
-};
 
 /* ---- asking ---------------------------------------------------------------------------------- */
 
@@ -55,12 +28,14 @@ static enum status give_up(struct restore *r, struct bytes id)
     return client_call(r->link, &reply, &id, "LOAD ABORT");
 }
 
-static enum status take_survey(struct restore *r)
+enum status restore_survey(struct restore *r)
 {
     struct survey *sum = &r->survey;
     struct loading_report report;
     struct client_reply reply;
-    enum status s = client_call(r->link, &reply, NULL, "LOAD STATE");
+    /* A standby asks often, and only the older command is logged. */
+    bool is_quiet = r->takes_deltas && sum->level >= LEVEL_HISTORY;
+    enum status s = client_call(r->link, &reply, NULL, "%s STATE", is_quiet ? "STANDBY" : "LOAD");
     if (s != STATUS_OK) {
         return s;
     }
@@ -68,6 +43,7 @@ static enum status take_survey(struct restore *r)
     loading_report_decode(&d, &report);
     *sum = (struct survey){.decided = report.state, .has_writes = report.state.has_writes};
     sum->level = report.level;
+    sum->has_gap = report.state.has_gap;
     do {
         loading_report_decode(&d, &report);
         if (d.has_failed) {
@@ -82,6 +58,7 @@ static enum status take_survey(struct restore *r)
         sum->counter = MAX(sum->counter, report.counter);
         sum->level = MIN(sum->level, report.level);
         sum->has_writes = sum->has_writes || report.state.has_writes;
+        sum->has_gap = sum->has_gap || report.state.has_gap;
     } while (d.rest.size > 0);
     return STATUS_OK;
 }
@@ -90,20 +67,35 @@ static enum status survey_and_attempt(void *context)
 {
     struct restore *r = context;
     uint64_t sent_bytes = r->feed.sent_bytes;
-    enum status s = take_survey(r);
-    s = s == STATUS_OK ? r->attempt(r) : s;
+    enum status s = restore_survey(r);
+    s = s == STATUS_OK && r->attempt != NULL ? r->attempt(r) : s;
     if (r->feed.sent_bytes > sent_bytes) {
         r->retry.end_ms = 0; /* Only time without progress counts. */
     }
-    r->retry.is_hopeless = r->feed.has_bad_file;
+    r->retry.is_hopeless = r->retry.is_hopeless || r->feed.has_bad_file;
     return s;
 }
 
-static enum status persist(struct restore *r, enum status (*attempt)(struct restore *r))
+static enum status reconnect(void *owner)
+{
+    struct restore *r = owner;
+    enum status s = r->link->connect(r->link);
+    r->has_pass = false;
+    r->has_connected = r->has_connected || s == STATUS_OK;
+    r->is_locked_out = s == STATUS_INVALID;
+    return s;
+}
+
+enum status restore_persist(struct restore *r, enum status (*attempt)(struct restore *r))
 {
     r->attempt = attempt;
-    enum status s = client_connect(&r->retry);
-    return s == STATUS_OK ? client_persist(&r->retry, survey_and_attempt, r) : s;
+    r->retry.is_hopeless = false;
+    enum status s = r->has_connected ? STATUS_OK : client_connect(&r->retry);
+    s = s == STATUS_OK ? client_persist(&r->retry, survey_and_attempt, r) : s;
+    if (feed_has_flights(&r->feed)) {
+        r->retry.is_connected = false; /* Their replies would be taken for those of others. */
+    }
+    return s;
 }
 
 /* ---- beginning ------------------------------------------------------------------------------- */
@@ -122,17 +114,26 @@ static enum status check_no_users(struct restore *r)
     return s;
 }
 
+enum status restore_check_level(struct restore *r, unsigned level)
+{
+    if (level > MAX(r->survey.level, LEVEL_BACKUP)) {
+        return error_set(&r->link->error,
+                         STATUS_BUSY,
+                         "the backup needs level %u of the cluster; upgrade all nodes",
+                         level);
+    }
+    return STATUS_OK;
+}
+
 /* The old cluster went on after the backup, and only a right clock is above its tokens (LOAD-6). */
 static enum status check_fit(struct restore *r)
 {
     if (r->options->token_floor > LOAD_FLOOR_MAX) {
         return error_set(&r->link->error, STATUS_INVALID, "--token-floor must be below 2^53");
     }
-    if (r->summary->level > MAX(r->survey.level, LEVEL_BACKUP)) {
-        return error_set(&r->link->error,
-                         STATUS_BUSY,
-                         "the backup needs level %u of the cluster; upgrade all nodes",
-                         (unsigned)r->summary->level);
+    enum status s = restore_check_level(r, r->summary->level);
+    if (s != STATUS_OK) {
+        return s;
     }
     if (MAX(r->survey.counter, r->options->token_floor) < r->summary->operations) {
         return error_set(
@@ -169,7 +170,19 @@ static enum status check_room(struct restore *r)
         backup_settings_text(&r->summary->settings).text);
 }
 
-static enum status begin(struct restore *r)
+/*
+ * Each group has its own position, so its records need not wait for those of others. An older node
+ * refuses the command, and so may the user's rights, which only costs time.
+ */
+static enum status ask_for_order_by_key(struct client_link *link)
+{
+    struct bytes args[] = {bytes_of_text("CLIENT"), bytes_of_text("ORDER"), bytes_of_text("KEY")};
+    struct bytes reply;
+    enum status s = link->send(link, args, COUNT_OF(args));
+    return s == STATUS_OK ? link->receive(link, &reply) : s;
+}
+
+enum status restore_begin(struct restore *r)
 {
     const struct loading_order *order = &r->survey.decided.order;
     uint64_t token_floor = r->options->token_floor;
@@ -178,43 +191,55 @@ static enum status begin(struct restore *r)
     enum status s = loading_is_closed(&r->survey.decided) ? STATUS_OK : check_fit(r);
     s = s == STATUS_OK ? check_room(r) : s;
     if (s == STATUS_OK) {
-        s = client_call(r->link, &reply, NULL, "LOAD BEGIN %s %" PRIu64 " 0", r->id, floor);
+        s = client_call(r->link,
+                        &reply,
+                        NULL,
+                        "LOAD BEGIN %s %" PRIu64 " 0%s",
+                        r->id,
+                        floor,
+                        r->takes_deltas ? " DELTAS" : "");
     }
-    s = s == STATUS_OK ? take_survey(r) : s;
+    s = s == STATUS_OK ? restore_survey(r) : s;
     if (s != STATUS_OK) {
         return s;
     }
     if (order->phase != LOAD_LOADING || (r->number != 0 && r->number != order->number)) {
+        /* A standby that was promoted while it was empty has just been closed again. */
+        if (r->takes_deltas && order->phase == LOAD_LOADING && order->delta.attempt == 0 &&
+            r->survey.bytes == 0) {
+            (void)give_up(r, bytes_of_text(r->id));
+        }
         return error_set(&r->link->error, STATUS_BUSY, "somebody else has ended the restore");
     }
-    if (token_floor > order->floor) {
+    if (token_floor > order->floor && !r->takes_deltas) {
         return error_set(&r->link->error,
                          STATUS_INVALID,
                          "the restore was begun with a lower --token-floor; give it up with "
                          "--abort first");
     }
     /* From now on no client can add a user, but one may have done so since the first look. */
-    s = check_no_users(r);
+    s = order->delta.attempt == 0 ? check_no_users(r) : STATUS_OK;
     if (s == STATUS_EXISTS) {
         enum status aborted = give_up(r, bytes_of_text(r->id));
         return aborted == STATUS_OK ? s : aborted;
     }
     r->number = order->number;
+    s = s == STATUS_OK ? ask_for_order_by_key(r->link) : s;
+    r->has_pass = s == STATUS_OK;
     return s;
 }
 
 /* Nothing is deleted for a backup that would be refused afterwards. */
-static enum status try_fit(struct restore *r)
-{
-    enum status s = check_fit(r);
-    return s == STATUS_OK ? check_room(r) : s;
-}
-
-static enum status flush(struct restore *r)
+enum status restore_flush(struct restore *r)
 {
     struct flush_options options = {r->id, r->options->note, PATIENCE_MS, .takes_tree = true};
-    enum status s = persist(r, try_fit);
-    s = s == STATUS_OK ? backup_flush(r->link, &options) : s;
+    enum status s = check_fit(r);
+    s = s == STATUS_OK ? check_room(r) : s;
+    if (s != STATUS_OK) {
+        return s;
+    }
+    s = backup_flush(r->link, &options);
+    r->retry.is_hopeless = s != STATUS_OK; /* It has been repeated as far as that is safe. */
     if (s == STATUS_OK && r->summary->counts.records[BACKUP_USERS] > 0) {
         r->options->note("the users of the backup will replace those of the cluster");
     }
@@ -225,7 +250,7 @@ static enum status flush(struct restore *r)
 
 static enum status compare_counts(struct restore *r)
 {
-    const struct backup_counts *counts = &r->summary->counts;
+    const struct backup_counts *counts = &backup_chain_summary(r->feed.chain)->counts;
     if (r->survey.bytes == r->feed.next.offset &&
         memcmp(r->survey.keys, counts->keys, sizeof counts->keys) == 0) {
         return STATUS_OK;
@@ -240,17 +265,16 @@ static enum status compare_counts(struct restore *r)
                      r->feed.next.offset);
 }
 
-/* The settings come last, so that a restore that is given up half-way leaves none behind. */
-static enum status complete(struct restore *r)
+enum status restore_fill(struct restore *r)
 {
-    enum status s = compare_counts(r);
-    if (s != STATUS_OK || r->options->keeps_settings) {
-        return s;
-    }
-    return backup_settings_store(r->link, &r->summary->settings);
+    const struct loading_order *order = &r->survey.decided.order;
+    enum status s = feed_run(&r->feed);
+    s = s == STATUS_OK ? restore_survey(r) : s;
+    bool is_filling = order->phase == LOAD_LOADING && order->delta.attempt == 0;
+    return s == STATUS_OK && is_filling ? compare_counts(r) : s;
 }
 
-static enum status end(struct restore *r)
+enum status restore_end(struct restore *r)
 {
     struct client_reply reply;
     r->number = r->survey.decided.order.number;
@@ -259,7 +283,7 @@ static enum status end(struct restore *r)
 }
 
 /* The end has been decided, perhaps by a run with other options. */
-static enum status confirm(struct restore *r)
+enum status restore_confirm(struct restore *r)
 {
     const struct loading_order *order = &r->survey.decided.order;
     if (r->options->token_floor > order->floor) {
@@ -270,47 +294,46 @@ static enum status confirm(struct restore *r)
     }
     r->lock_delay_ms = order->lock_delay_ms;
     r->was_complete = order->phase == LOAD_ENDED && r->number == 0;
-    return order->phase == LOAD_ENDED ? STATUS_OK : end(r);
+    return order->phase == LOAD_ENDED ? STATUS_OK : restore_end(r);
 }
 
-/*
- * Each group has its own position, so its records need not wait for those of others. An older node
- * refuses the command, and so may the user's rights, which only costs time.
- */
-static enum status ask_for_order_by_key(struct client_link *link)
-{
-    struct bytes args[] = {bytes_of_text("CLIENT"), bytes_of_text("ORDER"), bytes_of_text("KEY")};
-    struct bytes reply;
-    enum status s = link->send(link, args, COUNT_OF(args));
-    return s == STATUS_OK ? link->receive(link, &reply) : s;
-}
-
-static enum status try_restore(struct restore *r)
+enum status restore_check_not_given_up(struct restore *r)
 {
     const struct loading_order *order = &r->survey.decided.order;
-    bool is_ours = bytes_equal_text(loading_id(order), r->id);
     if (r->number != 0 && (order->number != r->number || order->phase == LOAD_ABORTING ||
                            order->phase == LOAD_ABORTED)) {
         r->number = 0;
         return error_set(&r->link->error, STATUS_INVALID, "somebody has given the restore up");
     }
-    bool is_decided = order->phase == LOAD_ENDING ||
-                      (order->phase == LOAD_ENDED && (r->number != 0 || !r->survey.has_writes));
-    if (is_ours && is_decided) {
-        return confirm(r);
+    return STATUS_OK;
+}
+
+bool restore_is_decided(const struct restore *r)
+{
+    const struct loading_order *order = &r->survey.decided.order;
+    return order->phase == LOAD_ENDING ||
+           (order->phase == LOAD_ENDED && (r->number != 0 || !r->survey.has_writes));
+}
+
+static enum status try_restore(struct restore *r)
+{
+    const struct loading_order *order = &r->survey.decided.order;
+    enum status s = restore_check_not_given_up(r);
+    if (s == STATUS_OK && bytes_equal_text(loading_id(order), r->id) && restore_is_decided(r)) {
+        return restore_confirm(r);
     }
-    enum status s = begin(r);
-    s = s == STATUS_OK ? ask_for_order_by_key(r->link) : s;
-    s = s == STATUS_OK ? feed_run(&r->feed) : s;
-    s = s == STATUS_OK ? take_survey(r) : s;
-    s = s == STATUS_OK && order->phase == LOAD_LOADING ? complete(r) : s;
-    return s == STATUS_OK ? end(r) : s;
+    s = s == STATUS_OK ? restore_begin(r) : s;
+    s = s == STATUS_OK ? restore_fill(r) : s;
+    /* The settings come last, so that a restore that is given up half-way leaves none behind. */
+    if (s == STATUS_OK && order->phase == LOAD_LOADING && !r->options->keeps_settings) {
+        s = backup_settings_store(r->link, &r->summary->settings);
+    }
+    return s == STATUS_OK ? restore_end(r) : s;
 }
 
 /* ---- the whole ------------------------------------------------------------------------------- */
 
-/* Says what a failure means for the operator. */
-static enum status explain(struct restore *r, enum status s)
+enum status restore_explain(struct restore *r, enum status s)
 {
     struct error *error = &r->link->error;
     const struct error cause = *error;
@@ -390,23 +413,38 @@ static enum status check_files(struct restore *r)
     return s;
 }
 
-static struct restore *create(struct client_link *link, const struct restore_options *options)
+void restore_init(struct restore *r,
+                  struct client_link *link,
+                  const struct restore_options *options)
 {
-    struct restore *r = mem_alloc_zero(sizeof *r);
+    memset(r, 0, sizeof *r);
     r->link = r->feed.link = link;
     r->options = options;
     r->retry = client_retry_of(link,
                                STATUS_BUSY,
                                options->patience_ms > 0 ? options->patience_ms : PATIENCE_MS);
+    r->retry.owner = r;
+    r->retry.connect = reconnect;
     r->lock_delay_ms = options->lock_delay_ms;
     r->feed.batch_bytes = options->batch_bytes;
     feed_init(&r->feed);
+}
+
+void restore_deinit(struct restore *r)
+{
+    feed_deinit(&r->feed);
+}
+
+static struct restore *create(struct client_link *link, const struct restore_options *options)
+{
+    struct restore *r = mem_alloc(sizeof *r);
+    restore_init(r, link, options);
     return r;
 }
 
 static void destroy(struct restore *r)
 {
-    feed_deinit(&r->feed);
+    restore_deinit(r);
     mem_free(r);
 }
 
@@ -424,9 +462,9 @@ enum status backup_restore(struct client_link *link,
                    get_u64_be(r->summary->id),
                    get_u64_be(r->summary->id + sizeof(uint64_t)));
     enum status s = check_files(r);
-    s = s == STATUS_OK && options->flushes ? flush(r) : s;
-    s = s == STATUS_OK ? persist(r, try_restore) : s;
-    s = s == STATUS_OK ? s : explain(r, s);
+    s = s == STATUS_OK && options->flushes ? restore_persist(r, restore_flush) : s;
+    s = s == STATUS_OK ? restore_persist(r, try_restore) : s;
+    s = s == STATUS_OK ? s : restore_explain(r, s);
     *out_result = (struct restore_result){r->feed.sent_bytes, r->lock_delay_ms, r->was_complete};
     destroy(r);
     return s;
@@ -451,7 +489,7 @@ enum status backup_restore_abort(struct client_link *link,
                                  bool *out_awaits_restore)
 {
     struct restore *r = create(link, options);
-    enum status s = persist(r, try_abort);
+    enum status s = restore_persist(r, try_abort);
     *out_awaits_restore =
         r->survey.decided.order.is_awaited && loading_shuts_out(&r->survey.decided);
     destroy(r);
@@ -477,7 +515,7 @@ enum status backup_restore_shorten_delay(struct client_link *link,
                                          uint64_t *out_left_ms)
 {
     struct restore *r = create(link, options);
-    enum status s = persist(r, try_shorten_delay);
+    enum status s = restore_persist(r, try_shorten_delay);
     *out_left_ms = r->lock_delay_ms;
     destroy(r);
     return s;
@@ -493,7 +531,7 @@ static enum status try_open(struct restore *r)
 enum status backup_restore_open(struct client_link *link, const struct restore_options *options)
 {
     struct restore *r = create(link, options);
-    enum status s = persist(r, try_open);
+    enum status s = restore_persist(r, try_open);
     destroy(r);
     return s;
 }

@@ -63,6 +63,17 @@ enum status backup_settings_store(struct client_link *link, const struct backup_
     return words.text[0] != '\0' ? client_config(link, &reply, "SET", words.text) : STATUS_OK;
 }
 
+enum status backup_settings_clear_events(struct client_link *link)
+{
+    struct client_reply reply;
+    struct bytes args[] = {bytes_of_text("CONFIG"),
+                           bytes_of_text("SET"),
+                           bytes_of_text("notify-keyspace-events"),
+                           bytes_of_text("")};
+    enum status s = link->send(link, args, COUNT_OF(args));
+    return s == STATUS_OK ? client_receive(link, &reply) : s;
+}
+
 enum status backup_settings_check_room(struct client_link *link, uint64_t bytes)
 {
     struct client_reply reply;

@@ -11,6 +11,7 @@ MUST_CHECK enum status backup_settings_read(struct client_link *link, struct bac
 /* Gives the cluster those that the old one had set, and leaves the others alone. */
 MUST_CHECK enum status backup_settings_store(struct client_link *link,
                                              const struct backup_settings *settings);
+MUST_CHECK enum status backup_settings_clear_events(struct client_link *link);
 
 /* Returns TOO_LARGE if the cluster's maxmemory is below the bytes that a load would count. */
 MUST_CHECK enum status backup_settings_check_room(struct client_link *link, uint64_t bytes);

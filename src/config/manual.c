@@ -320,10 +320,12 @@ static const struct verb verbs[] = {
     },
     {
         .name = "restore",
-        .usage = " FILE... [options]",
+        .usage = " FILE...|DIR [options]",
         .summary = "fills an empty cluster from a backup",
-        .about = "checks a full backup and the incremental ones behind it, and fills an empty\n"
-                 "cluster of any size from them. If it is interrupted, run it again.\n",
+        .about =
+            "checks a full backup and the incremental ones behind it, and fills an empty\n"
+            "cluster of any size from them. If it is interrupted, run it again. From a DIR of\n"
+            "`dougong backup --follow` it restores any moment, or keeps a standby.\n",
         .options = options_restore_table,
     },
     {

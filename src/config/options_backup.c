@@ -51,6 +51,30 @@ static bool has_value(const struct parser *p, const char *name)
     return p->given[row - p->table].value != NULL;
 }
 
+static enum status check_replay(const struct parser *p,
+                                const struct options_restore *o,
+                                struct error *error)
+{
+    if ((o->until != NULL || o->lists) + o->follows + o->promotes + o->aborts + o->opens > 1) {
+        return options_refuse(
+            error,
+            "give only one of --follow, --promote, --abort, --open, and --until or --list");
+    }
+    if (o->files.count > 1 || (o->files.count == 0 && !o->promotes)) {
+        return options_refuse(error, "name one directory of `dougong backup --follow`");
+    }
+    if (o->catalog_from != NULL) {
+        return options_refuse(error, "--catalog-from is for files, and not for a directory");
+    }
+    if (o->flushes && (o->promotes || o->lists)) {
+        return options_refuse(error, "--flush goes with neither --promote nor --list");
+    }
+    if (o->follows && has_value(p, "--lock-delay")) {
+        return options_refuse(error, "give --lock-delay to --promote, and not to --follow");
+    }
+    return STATUS_OK;
+}
+
 enum status options_parse_restore(struct command_line *line, struct options_restore *o)
 {
     *o = (struct options_restore){0};
@@ -58,6 +82,10 @@ enum status options_parse_restore(struct command_line *line, struct options_rest
     enum status s = parser_run(&p, line);
     if (s != STATUS_OK) {
         return s;
+    }
+    if (o->until != NULL || o->lists || o->follows || o->promotes) {
+        s = check_replay(&p, o, &line->error);
+        return s == STATUS_OK ? options_settle_access(&o->access, &line->error) : s;
     }
     if (o->aborts && o->files.count > 0) {
         return options_refuse(&line->error, "--abort takes no FILE");

@@ -31,6 +31,7 @@ struct options_restore {
     struct options_paths files; /* With none, one option says what to do. */
     const char *key_file;
     const char *catalog_from;
+    const char *until;
     uint64_t token_floor; /* 0 if not given */
     uint32_t lock_delay_ms;
     bool accepts_loss;
@@ -38,6 +39,9 @@ struct options_restore {
     bool flushes;
     bool aborts;
     bool opens;
+    bool lists;
+    bool follows;
+    bool promotes;
 };
 
 /* `dougong recover NODE...` */

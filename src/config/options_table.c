@@ -624,6 +624,15 @@ const struct option options_backup_table[] = {
 };
 
 const struct option options_restore_table[] = {
+    {"--until", "WHEN", OPTION_TEXT, offsetof(struct options_restore, until),
+     .help = "restore the last moment of DIR up to this time, which needs its zone:\n"
+             "2027-01-05T14:02:00Z or '2027-01-05 15:02 +01:00'. Default: the latest."},
+    {"--list", NULL, OPTION_FLAG, offsetof(struct options_restore, lists),
+     .help = "only print the moments of DIR. With --until, check the files of that one."},
+    {"--follow", NULL, OPTION_FLAG, offsetof(struct options_restore, follows),
+     .help = "keep the cluster at the latest moment of DIR, as a standby that serves reads."},
+    {"--promote", NULL, OPTION_FLAG, offsetof(struct options_restore, promotes),
+     .help = "open a standby for writes, after the remaining files of DIR if that is given."},
     {"--key-file", "FILE", OPTION_TEXT, offsetof(struct options_restore, key_file),
      .help = decrypt_help},
     {"--token-floor", "N", OPTION_COUNTER, offsetof(struct options_restore, token_floor),
@@ -635,7 +644,8 @@ const struct option options_restore_table[] = {
              "so that the leases of the old cluster can lapse. Without FILE it shortens the delay\n"
              "that is in force, and 0 lifts it"},
     {"--accept-loss", NULL, OPTION_FLAG, offsetof(struct options_restore, accepts_loss),
-     .help = "go on even if a rescued or partial backup lacks some slots."},
+     .help = "go on even if a rescued or partial backup lacks some slots, if --promote cannot\n"
+             "apply all files, or if --follow --flush would empty a promoted standby."},
     {"--flush", NULL, OPTION_FLAG, offsetof(struct options_restore, flushes),
      .help = "first delete all keys, functions, marks, named locks and znodes of the cluster, as\n"
              "after a rehearsal. The backup's users replace the cluster's."},

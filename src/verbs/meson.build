@@ -30,6 +30,7 @@ verbs_lib = static_library(
         'query.c',
         'rebuild.c',
         'recover.c',
+        'replay.c',
         'restore.c',
         'ring.c',
         'ring_svg.c',

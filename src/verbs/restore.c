@@ -4,12 +4,14 @@
 #include <stdio.h>
 
 #include "backup/settings.h"
+#include "backup/timestamp.h"
 #include "config/options_backup.h"
 #include "migrate/zookeeper/copy.h"
 #include "verbs/files/input.h"
 #include "verbs/files/key_file.h"
 #include "verbs/net/link.h"
 #include "verbs/progress.h"
+#include "verbs/replay.h"
 #include "verbs/usage.h"
 #include "verbs/verbs.h"
 #include "verbs/verify.h"
@@ -48,11 +50,9 @@ static void report(const struct backup_summary *summary,
     }
 }
 
-static enum status restore(const struct options_restore *o,
-                           struct bytes secret,
-                           struct client_link *link)
+static struct restore_options options_of(const struct options_restore *o)
 {
-    struct restore_options options = {
+    return (struct restore_options){
         .token_floor = o->token_floor,
         .lock_delay_ms = o->lock_delay_ms,
         .accepts_loss = o->accepts_loss,
@@ -60,6 +60,13 @@ static enum status restore(const struct options_restore *o,
         .flushes = o->flushes,
         .note = progress_note,
     };
+}
+
+static enum status restore(const struct options_restore *o,
+                           struct bytes secret,
+                           struct client_link *link)
+{
+    struct restore_options options = options_of(o);
     struct restore_result result;
     struct input_chain in;
     enum status s = input_chain_open(&in, o->files.path, o->files.count, secret, &link->error);
@@ -116,9 +123,14 @@ static enum status shorten_delay(const struct options_restore *o, struct client_
 }
 
 static enum status run(const struct options_restore *o,
+                       uint64_t until_ms,
                        struct bytes secret,
                        struct client_link *link)
 {
+    if (replay_is_wanted(o)) {
+        struct replay_options options = {.restore = options_of(o), .secret = secret};
+        return replay_run(o, options, until_ms, link);
+    }
     if (o->aborts) {
         return give_up(link);
     }
@@ -134,14 +146,20 @@ int restore_run(struct command_line *line)
     static struct key_file key;
     struct asker a = {0};
     struct link l;
+    uint64_t until_ms = REPLAY_LATEST;
     if (options_parse_restore(line, &o) != STATUS_OK ||
+        (o.until != NULL && timestamp_parse(o.until, &until_ms, &line->error) != STATUS_OK) ||
         key_file_read(&key, o.key_file, &line->error) != STATUS_OK ||
         asker_init(&a, &o.access, line) != STATUS_OK) {
         return usage_refuse(&line->error);
     }
+    /* A standby may get its password only from the source. This login works before that too. */
+    if ((o.follows || o.promotes) && a.user == NULL) {
+        a.user = "default";
+    }
     usage_note_repeated(line->repeated);
     link_init(&l, &a, "restoring");
-    enum status s = run(&o, key.secret, &l.port);
+    enum status s = run(&o, until_ms, key.secret, &l.port);
     int exit_status = usage_exit_status(s, &l.port.error);
     link_deinit(&l);
     asker_deinit(&a);
