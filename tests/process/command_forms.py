@@ -66,6 +66,7 @@ FORMS = {
     "dougong|partialcut": "1 0",
     "dougong|pull": "x",
     "dougong|load": "end none",
+    "dougong|standby": "state",
     "dougong|fill": "N x x",
     "dougong|znodes": "N x",
     "dougong|drain": "99",

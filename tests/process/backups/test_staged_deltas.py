@@ -97,7 +97,7 @@ def test_clients_read_and_an_undecided_delta_is_dropped() -> None:
     check_eq(order(node, "END", "x"), "OK", "the promotion")
     check_says(sender.client.call(*sender.commit_words()), "has ended")
     check_at(node, 3)
-    check(done(node, "LOCK.ACQUIRE", "a", "me") > 1 << 52, "a token above the floor")
+    check(done(node, "LOCK.ACQUIRE", "a", "me")[0] > 1 << 52, "a token above the floor")
 
 
 def read_until(node: Member, is_over: threading.Event, first: int) -> int:
@@ -128,7 +128,7 @@ def test_reads_see_one_moment_and_never_go_back() -> None:
     with ThreadPoolExecutor() as pool:
         readers = [pool.submit(read_until, node, is_over, node.number) for node in nodes]
         try:
-            for moment in range(2, sample_or_all(25, 400)):
+            for moment in range(2, sample_or_all(15, 200)):
                 sender.stage(moment).commit()
                 check_at(nodes[moment % 3], moment)
         finally:

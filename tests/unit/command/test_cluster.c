@@ -10,7 +10,7 @@
 #define REPLY_BYTES_MAX 4096u
 
 #define HELP                                                                                       \
-    "*59\r\n"                                                                                      \
+    "*61\r\n"                                                                                      \
     "+DOUGONG <subcommand> [<arg> [value] [opt] ...]. Subcommands are:\r\n"                        \
     "+STATUS\r\n"                                                                                  \
     "+    Return who this node is, and whether the cluster is healthy.\r\n"                        \
@@ -64,6 +64,8 @@
     "+LOAD STATE\r\n"                                                                              \
     "+FILL <key> <head> <records>\r\n"                                                             \
     "+    Return how far the groups are, and give one records, for `dougong restore`.\r\n"         \
+    "+STANDBY (BEGIN | STORE | COMMIT | STATE) ...\r\n"                                            \
+    "+    Stage a delta and have all groups apply it, for `dougong restore`.\r\n"                  \
     "+CATALOG (STATE | READ | SETTINGS | SCRIPTS <cursor> | STORE <kind> <bytes>)\r\n"             \
     "+    Give or take users, libraries and scripts, for `dougong backup` and `restore`.\r\n"      \
     "+ZNODES <key> <step>\r\n"                                                                     \
