@@ -5,6 +5,9 @@
 #include "backup/directory.h"
 #include "backup/take.h"
 
+/* If the names of the changed keys and pages take more memory, a full backup is taken instead. */
+#define BACKUP_CHANGED_BYTES_MAX (512u * MIB)
+
 struct backup_follow_options {
     struct backup_directory *directory;
     struct bytes secret;

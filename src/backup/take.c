@@ -5,11 +5,10 @@
 
 #include "backup/catalog.h"
 #include "backup/settings.h"
-#include "backup/versions.h"
+#include "backup/take_internal.h"
+#include "base/crc.h"
 #include "base/level.h"
 #include "base/mem.h"
-#include "client/retry.h"
-#include "format/cut_message.h"
 #include "format/txn_message.h"
 
 /* The pauses between attempts at a step grow. */
@@ -29,30 +28,6 @@
 #define CHUNK_BYTES (256u * KIB)
 /* An error shows so much of the list of lost groups. */
 #define LOST_SHOWN_BYTES 80u
-
-struct take {
-    struct client_link *link;
-    struct backup_writer *writer;
-    struct backup_take_options options;
-    uint64_t id;
-    struct backup_manifest manifest;
-    struct cut_summary groups[LIMIT_GROUPS]; /* one for each range of the manifest */
-    struct buf records;                      /* received, and not written yet */
-    struct backup_versions versions;
-    uint64_t script_cursor;
-    struct buf lost; /* the groups that have failed the last probe, as the cluster lists them */
-    struct cut_request request; /* Its position is valid only in `encoded`. */
-    struct buf encoded;
-    struct cut_reply reply; /* the last; its key is not kept */
-    uint64_t keys_done;
-    uint64_t keys_total;
-    uint64_t bytes_total;
-    struct client_retry retry;
-    uint32_t section; /* the database times the number of groups, plus the index of the group */
-    struct cut_pull next_pull;
-    uint32_t download_end; /* The download lacks this section. It is 0 if there is none. */
-    uint32_t owed;         /* replies to pulls, on this connection */
-};
 
 /* Another node may have kept the frozen group that this one has not found. */
 static struct client_retry retry_of(struct client_link *link, uint64_t patience_ms)
@@ -203,14 +178,14 @@ static enum status cut(void *context)
     struct take *t = context;
     struct backup_catalog before = {0};
     struct backup_catalog after = {0};
-    buf_clear(&t->records, SIZE_MAX);
+    buf_clear(&t->catalog, SIZE_MAX);
     /* On spent disks, a new leader answers a probe only once BEGIN has let it log (BACKUP-10). */
     enum status s = begin(t);
     s = s == STATUS_OK ? probe(t) : s;
     if (s == STATUS_OK && !t->manifest.has_catalog) {
         return freeze(t);
     }
-    s = s == STATUS_OK ? backup_catalog_read(t->link, &before, &t->records) : s;
+    s = s == STATUS_OK ? backup_catalog_read(t->link, &before, &t->catalog) : s;
     s = s == STATUS_OK ? freeze(t) : s;
     s = s == STATUS_OK ? backup_settings_read(t->link, &t->manifest) : s;
     s = s == STATUS_OK ? backup_catalog_read(t->link, &after, NULL) : s;
@@ -220,7 +195,22 @@ static enum status cut(void *context)
     return s;
 }
 
-static enum status write_manifest(struct take *t)
+/* The scripts may be many, so their version stands for them. It is read before they are. */
+static enum status sum_catalog(void *context)
+{
+    struct take *t = context;
+    struct client_reply reply;
+    enum status s = client_call(t->link, &reply, NULL, "CATALOG SCRIPTS VERSION");
+    if (s == STATUS_OK) {
+        t->manifest.catalog_crc = (uint64_t)reply.value.integer;
+    }
+    if (s == STATUS_OK && t->catalog.size > 0) {
+        t->manifest.catalog_crc ^= crc64_jones(0, t->catalog.data, t->catalog.size);
+    }
+    return s;
+}
+
+static void fill_manifest(struct take *t)
 {
     struct backup_manifest *m = &t->manifest;
     memcpy(m->id, t->options.id, BACKUP_ID_BYTES);
@@ -230,15 +220,26 @@ static enum status write_manifest(struct take *t)
     }
     for (uint32_t i = 0; i < m->range_count; i++) {
         const struct cut_summary *g = &t->groups[i];
-        m->ranges[i] = (struct backup_range){g->operations, g->time_ms, .slots = g->slots};
+        m->ranges[i] =
+            (struct backup_range){g->operations, g->time_ms, g->slots, g->name.group, g->history};
         m->time_ms = MAX(m->time_ms, g->time_ms);
         m->level = (uint8_t)MAX(m->level, g->level);
-        t->bytes_total += g->bytes;
+        m->bytes += g->bytes;
         for (unsigned database = 0; database < DATABASES_STORED; database++) {
+            m->keys[database] += g->keys[database];
             t->keys_total += g->keys[database];
         }
     }
-    return backup_writer_begin(t->writer, m, &t->link->error);
+}
+
+enum status take_cut(struct take *t)
+{
+    enum status s = client_persist(&t->retry, cut, t);
+    s = s == STATUS_OK && t->every_ms > 0 ? client_persist(&t->retry, sum_catalog, t) : s;
+    if (s == STATUS_OK) {
+        fill_manifest(t);
+    }
+    return s;
 }
 
 /* ---- records --------------------------------------------------------------------------------- */
@@ -253,8 +254,10 @@ static enum status write_records(struct take *t)
     /* Unchanged keys bring hardly any bytes, so an incremental backup goes by its keys. */
     uint64_t done = t->options.base == NULL || t->keys_total == 0
                         ? backup_writer_counts(t->writer)->bytes
-                        : t->bytes_total / t->keys_total * t->keys_done;
-    t->link->progress(t->link, done, MAX(done, t->bytes_total));
+                        : t->manifest.bytes / t->keys_total * t->keys_done;
+    if (!backup_writer_manifest(t->writer)->is_delta) {
+        t->link->progress(t->link, done, MAX(done, t->manifest.bytes));
+    }
     return s;
 }
 
@@ -267,6 +270,7 @@ static enum status pull_scripts(void *context)
 static enum status copy_catalog(struct take *t)
 {
     enum status s;
+    buf_append_bytes(&t->records, buf_bytes(&t->catalog));
     do {
         s = client_persist(&t->retry, pull_scripts, t);
         s = s == STATUS_OK ? write_records(t) : s;
@@ -274,11 +278,13 @@ static enum status copy_catalog(struct take *t)
     return s;
 }
 
-static void move_to(struct take *t, struct cut_position at)
+enum status take_begin_file(struct take *t,
+                            struct backup_writer *writer,
+                            const struct backup_manifest *manifest)
 {
-    t->request.at = at;
-    buf_clear(&t->encoded, SIZE_MAX);
-    cut_request_append(&t->encoded, &t->request);
+    t->writer = writer;
+    enum status s = backup_writer_begin(writer, manifest, &t->link->error);
+    return s == STATUS_OK && manifest->has_catalog ? copy_catalog(t) : s;
 }
 
 /* Groups only split, and a child counts on from its parent (BACKUP-5). */
@@ -295,12 +301,14 @@ static uint64_t unchanged_up_to(const struct backup_manifest *base, struct slot_
 
 static uint32_t section_count(const struct take *t)
 {
-    return DATABASES_STORED * t->manifest.range_count;
+    return (uint32_t)(t->sections.size / sizeof(struct take_section));
 }
 
-static uint64_t keys_of(const struct take *t, uint32_t section)
+static const struct take_section *section_at(const struct take *t, uint32_t index)
 {
-    return t->groups[section % t->manifest.range_count].keys[section / t->manifest.range_count];
+    const struct take_section *sections = (const void *)t->sections.data;
+    ensure(index < section_count(t));
+    return &sections[index];
 }
 
 static bool pulls_singly(const struct take *t)
@@ -317,15 +325,30 @@ static uint32_t chunk_bytes(const struct take *t)
     return pulls_singly(t) ? CUT_CHUNK_BYTES_MAX : CHUNK_BYTES;
 }
 
-static struct cut_request request_of(const struct take *t, uint32_t section)
+static struct cut_request request_of(const struct take *t, uint32_t index)
 {
-    const struct cut_summary *group = &t->groups[section % t->manifest.range_count];
+    const struct take_section *section = section_at(t, index);
+    const struct cut_summary *group = &t->groups[section->group];
+    struct bytes selection = {0};
+    if (section->subject != CUT_DATABASE) {
+        selection = bytes_of(t->selections.data + section->selection_at, section->selection_size);
+    }
     return (struct cut_request){
         .name = group->name,
         .unchanged = unchanged_up_to(t->options.base, group->slots),
         .bytes = chunk_bytes(t),
-        .database = (uint8_t)(section / t->manifest.range_count),
+        .database = section->database,
+        .subject = section->subject,
+        .selection = selection,
     };
+}
+
+static void move_to(struct take *t, struct cut_position at)
+{
+    t->request = request_of(t, t->section);
+    t->request.at = at;
+    buf_clear(&t->encoded, SIZE_MAX);
+    cut_request_append(&t->encoded, &t->request);
 }
 
 static enum status send_pull(struct take *t, struct bytes request)
@@ -346,20 +369,74 @@ static enum status drain(struct take *t)
     return s;
 }
 
+/* Frees the connection for other commands. */
+static void end_download(struct take *t)
+{
+    t->retry.is_connected = t->retry.is_connected && drain(t) == STATUS_OK;
+    t->owed = 0;
+    t->download_end = 0;
+}
+
+void take_plan_anew(struct take *t)
+{
+    end_download(t);
+    buf_clear(&t->sections, 0);
+    buf_clear(&t->selections, 0);
+    buf_clear(&t->records, SIZE_MAX);
+    t->section = 0;
+    t->is_in_section = false;
+}
+
+void take_plan(struct take *t, struct take_section section)
+{
+    if (section.subject != CUT_DATABASE) {
+        section.selection_size = t->selections.size - section.selection_at;
+    }
+    buf_append(&t->sections, &section, sizeof section);
+}
+
+void take_plan_database(struct take *t, uint8_t database)
+{
+    for (uint32_t i = 0; i < t->manifest.range_count; i++) {
+        uint64_t keys = t->groups[i].keys[database];
+        if (keys > 0) {
+            take_plan(t, (struct take_section){CUT_DATABASE, i, keys, .database = database});
+        }
+    }
+}
+
+void take_plan_all(struct take *t)
+{
+    take_plan_anew(t);
+    for (uint8_t database = 0; database < DATABASES_STORED; database++) {
+        take_plan_database(t, database);
+    }
+}
+
+bool take_has_section(const struct take *t)
+{
+    return t->section < section_count(t);
+}
+
+static bool is_pause_due(const struct take *t)
+{
+    return t->pause_ms > 0 && t->link->now_ms(t->link) >= t->pause_ms;
+}
+
 /* Lists the rest of the current section, and as many of the next as a download may have. */
 static void plan_download(struct take *t, struct buf *sections)
 {
     struct buf request = buf_empty(BUF_UNBOUNDED);
     uint32_t next = t->section + 1;
     buf_append_sized(sections, buf_bytes(&t->encoded));
-    for (uint32_t count = 1; count < CUT_SECTIONS_MAX && next < section_count(t); next++) {
-        if (keys_of(t, next) > 0) {
-            struct cut_request r = request_of(t, next);
-            buf_clear(&request, SIZE_MAX);
-            cut_request_append(&request, &r);
-            buf_append_sized(sections, buf_bytes(&request));
-            count++;
+    for (; next - t->section < CUT_SECTIONS_MAX && next < section_count(t); next++) {
+        struct cut_request r = request_of(t, next);
+        buf_clear(&request, SIZE_MAX);
+        cut_request_append(&request, &r);
+        if (sections->size + sizeof(uint32_t) + request.size > (size_t)CUT_DOWNLOAD_BYTES_MAX) {
+            break;
         }
+        buf_append_sized(sections, buf_bytes(&request));
     }
     buf_deinit(&request);
     t->download_end = next;
@@ -379,7 +456,7 @@ static enum status ask(struct take *t)
         s = drain(t);
         plan_download(t, &sections);
     }
-    while (s == STATUS_OK && t->owed < t->options.pulls_ahead) {
+    while (s == STATUS_OK && t->owed < (is_pause_due(t) ? 1 : t->options.pulls_ahead)) {
         buf_clear(&request, SIZE_MAX);
         cut_pull_append(&request, &t->next_pull);
         s = send_pull(t, buf_bytes(&request));
@@ -395,9 +472,17 @@ static enum status ask(struct take *t)
 static enum status reconnect(void *context)
 {
     struct take *t = context;
+    struct client_reply reply;
     t->owed = 0;
     t->download_end = 0;
-    return t->link->connect(t->link);
+    enum status s = t->link->connect(t->link);
+    if (s != STATUS_OK || t->every_ms == 0) {
+        return s;
+    }
+    s = client_call(t->link, &reply, NULL, "BACKUP FOLLOW %" PRIu64, t->every_ms);
+    return client_last_error(t->link, s) == CLIENT_SYNTAX
+               ? error_set(&t->link->error, s, "the cluster is too old for --follow; upgrade it")
+               : s;
 }
 
 static enum status pull(void *context)
@@ -427,64 +512,79 @@ static enum status pull(void *context)
     buf_append_bytes(&t->records, d.rest);
     move_to(t, t->reply.next);
     /* The node reads the next chunk while this one is compressed. */
-    t->retry.is_connected = cut_reply_is_last(&t->reply) || ask(t) == STATUS_OK;
+    t->retry.is_connected = cut_reply_is_last(&t->reply) || is_pause_due(t) || ask(t) == STATUS_OK;
     return STATUS_OK;
 }
 
-static enum status copy_section(struct take *t)
+enum status take_pull(struct take *t)
 {
-    uint64_t keys_before = t->keys_done;
-    enum status s;
-    t->request = request_of(t, t->section);
-    move_to(t, (struct cut_position){0});
-    do {
-        s = client_persist(&t->retry, pull, t);
-        if (s == STATUS_OK && t->reply.next.offset == 0) {
-            t->keys_done += t->reply.keys;
-            s = write_records(t);
-        }
-    } while (s == STATUS_OK && !cut_reply_is_last(&t->reply));
-    if (s == STATUS_OK && t->keys_done - keys_before != keys_of(t, t->section)) {
+    const struct take_section *section = section_at(t, t->section);
+    if (!t->is_in_section) {
+        t->is_in_section = true;
+        t->keys_before = t->keys_done;
+        move_to(t, (struct cut_position){0});
+    }
+    enum status s = client_persist(&t->retry, pull, t);
+    if (s == STATUS_OK && t->reply.next.offset == 0) {
+        t->keys_done += t->reply.keys;
+    }
+    if (s != STATUS_OK || !cut_reply_is_last(&t->reply)) {
+        return s;
+    }
+    t->is_in_section = false;
+    t->section++;
+    if (t->keys_done - t->keys_before != section->keys) {
         return error_set(&t->link->error,
                          STATUS_CORRUPT,
                          "group %u counts %" PRIu64 " keys in database %u, but has sent %" PRIu64
                          "; the store of one of its nodes is damaged",
                          (unsigned)t->request.name.group,
-                         keys_of(t, t->section),
+                         section->keys,
                          (unsigned)t->request.database,
-                         t->keys_done - keys_before);
+                         t->keys_done - t->keys_before);
     }
     return s;
 }
 
 /* ---- the whole ------------------------------------------------------------------------------- */
 
-static enum status run(struct take *t)
+/* Before a pause it stops asking and takes what is under way, so that each call makes progress. */
+enum status take_copy(struct take *t)
 {
-    enum status s = client_connect(&t->retry);
-    s = s == STATUS_OK ? client_persist(&t->retry, cut, t) : s;
-    s = s == STATUS_OK ? write_manifest(t) : s;
-    s = s == STATUS_OK && t->manifest.has_catalog ? copy_catalog(t) : s;
-    for (; s == STATUS_OK && t->section < section_count(t); t->section++) {
-        if (keys_of(t, t->section) > 0) {
-            s = copy_section(t);
+    enum status s = STATUS_OK;
+    while (s == STATUS_OK && take_has_section(t)) {
+        s = take_pull(t);
+        s = s == STATUS_OK && t->reply.next.offset == 0 ? write_records(t) : s;
+        if (s == STATUS_OK && t->owed == 0 && take_has_section(t) && is_pause_due(t)) {
+            end_download(t);
+            return STATUS_INCOMPLETE;
         }
     }
     return s == STATUS_OK ? backup_writer_finish(t->writer, &t->link->error) : s;
 }
 
+static enum status run(struct take *t, struct backup_writer *writer)
+{
+    enum status s = client_connect(&t->retry);
+    s = s == STATUS_OK ? take_cut(t) : s;
+    if (s != STATUS_OK) {
+        return s;
+    }
+    take_plan_all(t);
+    s = take_begin_file(t, writer, &t->manifest);
+    return s == STATUS_OK ? take_copy(t) : s;
+}
+
 /* If this fails, the nodes forget the backup by themselves. */
-static void end(struct take *t, bool is_complete)
+void take_end(struct take *t, bool is_complete)
 {
     struct client_link *l = t->link;
     struct error error = l->error;
     struct client_reply reply;
     /* A new connection is quicker than the rest of a download. */
-    if (t->retry.is_connected &&
-        (is_complete || t->owed <= 1 ? drain(t) : reconnect(t)) == STATUS_OK) {
-        t->retry.is_connected =
-            client_call(l, &reply, NULL, "BACKUP END %" PRIu64, t->id) != STATUS_IO;
-    }
+    t->retry.is_connected = t->retry.is_connected &&
+                            (is_complete || t->owed <= 1 ? drain(t) : reconnect(t)) == STATUS_OK &&
+                            client_call(l, &reply, NULL, "BACKUP END %" PRIu64, t->id) != STATUS_IO;
     l->error = error;
 }
 
@@ -493,21 +593,66 @@ static uint64_t id_of(const struct backup_take_options *options)
     return get_u64_le(options->id) >> 1 | 1;
 }
 
-static enum status tell_done(void *context)
+struct take *take_create(struct client_link *link, const struct backup_take_options *options)
 {
-    struct take *t = context;
+    struct take *t = mem_alloc_zero(sizeof *t);
+    t->link = link;
+    t->options = *options;
+    t->options.pulls_ahead = options->pulls_ahead > 0 ? options->pulls_ahead : PULLS_AHEAD;
+    t->retry = retry_of(link, options->patience_ms);
+    t->retry.connect = reconnect;
+    t->retry.owner = t;
+    t->id = id_of(options);
+    buf_init(&t->records, BACKUP_RECORD_BYTES_MAX + CUT_CHUNK_BYTES_MAX);
+    buf_init(&t->encoded, BUF_UNBOUNDED);
+    buf_init(&t->lost, BUF_UNBOUNDED);
+    backup_versions_init(&t->versions, options->versions);
+    buf_init(&t->catalog, BACKUP_RECORD_BYTES_MAX);
+    buf_init(&t->sections, BUF_UNBOUNDED);
+    buf_init(&t->selections, BUF_UNBOUNDED);
+    return t;
+}
+
+void take_destroy(struct take *t)
+{
+    buf_deinit(&t->catalog);
+    buf_deinit(&t->sections);
+    buf_deinit(&t->selections);
+    backup_versions_deinit(&t->versions);
+    buf_deinit(&t->records);
+    buf_deinit(&t->encoded);
+    buf_deinit(&t->lost);
+    mem_free(t);
+}
+
+struct note {
+    struct client_link *link;
+    const char *word;
+    uint64_t number;
+};
+
+static enum status send_note(void *context)
+{
+    const struct note *n = context;
     struct client_reply reply;
-    return client_call(t->link, &reply, NULL, "BACKUP DONE %" PRIu64, t->id);
+    return client_call(n->link, &reply, NULL, "BACKUP %s %" PRIu64, n->word, n->number);
+}
+
+enum status take_note(struct take *t, const char *word, uint64_t number)
+{
+    uint64_t patience_ms = t->retry.patience_ms;
+    end_download(t);
+    t->retry.patience_ms = DONE_PATIENCE_MS;
+    enum status s = client_persist(&t->retry, send_note, &(struct note){t->link, word, number});
+    t->retry.patience_ms = patience_ms;
+    return s;
 }
 
 enum status backup_take_done(struct client_link *link, const struct backup_take_options *options)
 {
-    struct take *t = mem_alloc_zero(sizeof *t);
-    t->link = link;
-    t->id = id_of(options);
-    t->retry = retry_of(link, DONE_PATIENCE_MS);
-    enum status s = client_persist(&t->retry, tell_done, t);
-    mem_free(t);
+    struct take *t = take_create(link, options);
+    enum status s = take_note(t, "DONE", t->id);
+    take_destroy(t);
     /* Builds before LEVEL_MONITORING keep no such time, so nothing is missing there. */
     return client_last_error(link, s) == CLIENT_SYNTAX ? STATUS_OK : s;
 }
@@ -538,25 +683,9 @@ enum status backup_take(struct client_link *link,
                          "name an earlier one, or take a full backup",
                          BACKUP_DEPTH_MAX);
     }
-    struct take *t = mem_alloc_zero(sizeof *t);
-    t->link = link;
-    t->writer = writer;
-    t->options = *options;
-    t->options.pulls_ahead = options->pulls_ahead > 0 ? options->pulls_ahead : PULLS_AHEAD;
-    t->retry = retry_of(link, options->patience_ms);
-    t->retry.connect = reconnect;
-    t->retry.owner = t;
-    t->id = id_of(options);
-    buf_init(&t->records, BACKUP_RECORD_BYTES_MAX + CUT_CHUNK_BYTES_MAX);
-    buf_init(&t->encoded, BUF_UNBOUNDED);
-    buf_init(&t->lost, BUF_UNBOUNDED);
-    backup_versions_init(&t->versions, options->versions);
-    enum status s = run(t);
-    end(t, s == STATUS_OK);
-    backup_versions_deinit(&t->versions);
-    buf_deinit(&t->records);
-    buf_deinit(&t->encoded);
-    buf_deinit(&t->lost);
-    mem_free(t);
+    struct take *t = take_create(link, options);
+    enum status s = run(t, writer);
+    take_end(t, s == STATUS_OK);
+    take_destroy(t);
     return s;
 }

@@ -1,5 +1,6 @@
 #include "config/options_backup.h"
 
+#include "config/amount.h"
 #include "config/options_access.h"
 #include "config/parser.h"
 
@@ -15,6 +16,31 @@ static enum status check_inputs(const struct options_paths *files, struct error 
                      : STATUS_OK;
 }
 
+static bool has_value(const struct parser *p, const char *name)
+{
+    const struct option *row = p->table;
+    while (strcmp(row->name, name) != 0) {
+        row++;
+    }
+    return p->given[row - p->table].value != NULL;
+}
+
+static enum status settle_follow(struct options_backup *o, struct error *error)
+{
+    if (o->files.count != 1 || strcmp(o->files.path[0], "-") == 0) {
+        return options_refuse(error, "one DIR is required: `dougong backup --follow DIR`");
+    }
+    if (o->since != NULL || o->may_be_partial || o->verifies) {
+        return options_refuse(error, "--follow goes with none of --since, --partial and --verify");
+    }
+    /* Whoever writes 14 and means days must not lose all but the last seconds. */
+    if (amount_is_bare(o->keep) || !amount_parse(o->keep, AMOUNT_SECONDS, &o->keep_ms) ||
+        o->keep_ms == 0) {
+        return options_refuse(error, "--keep %s: say a time with its unit, such as 14d", o->keep);
+    }
+    return options_settle_access(&o->access, error);
+}
+
 enum status options_parse_backup(struct command_line *line, struct options_backup *o)
 {
     *o = (struct options_backup){0};
@@ -22,6 +48,12 @@ enum status options_parse_backup(struct command_line *line, struct options_backu
     enum status s = parser_run(&p, line);
     if (s != STATUS_OK) {
         return s;
+    }
+    if (o->follows) {
+        return settle_follow(o, &line->error);
+    }
+    if (has_value(&p, "--every") || has_value(&p, "--full-every") || has_value(&p, "--keep")) {
+        return options_refuse(&line->error, "--every, --full-every and --keep need --follow");
     }
     if (o->files.count == 0) {
         return options_refuse(&line->error,
@@ -40,15 +72,6 @@ enum status options_parse_backup(struct command_line *line, struct options_backu
     }
     s = check_inputs(&o->files, &line->error);
     return s == STATUS_OK ? options_settle_access(&o->access, &line->error) : s;
-}
-
-static bool has_value(const struct parser *p, const char *name)
-{
-    const struct option *row = p->table;
-    while (strcmp(row->name, name) != 0) {
-        row++;
-    }
-    return p->given[row - p->table].value != NULL;
 }
 
 static enum status check_replay(const struct parser *p,

@@ -15,12 +15,17 @@ struct options_paths {
     const char *path[OPTIONS_PATHS_MAX];
 };
 
-/* `dougong backup FILE`, `dougong backup --verify FILE...` */
+/* `dougong backup FILE`, `dougong backup --verify FILE...`, `dougong backup --follow DIR` */
 struct options_backup {
     struct options_access access;
     struct options_paths files; /* exactly one, unless it verifies */
     const char *since;
     const char *key_file;
+    const char *keep;
+    uint64_t keep_ms; /* It may be too long for an OPTION_DURATION. */
+    uint32_t every_ms;
+    uint32_t full_every_ms;
+    bool follows;
     bool may_be_partial;
     bool verifies;
 };

@@ -619,6 +619,17 @@ const struct option options_backup_table[] = {
              "not exist yet."},
     {"--verify", NULL, OPTION_FLAG, offsetof(struct options_backup, verifies),
      .help = "check one or more existing backups instead, without a cluster."},
+    {"--follow", NULL, OPTION_FLAG, offsetof(struct options_backup, follows),
+     .help = "take FILE as a directory, and write full backups and deltas to it until stopped.\n"
+             "The cluster needs a history-time that is longer than a full backup takes."},
+    {"--every", "TIME", OPTION_DURATION, offsetof(struct options_backup, every_ms),
+     .min = 10, .max = 24u * 3600000u, .fallback = "10s",
+     .help = "with --follow: the time between two deltas"},
+    {"--full-every", "TIME", OPTION_DURATION, offsetof(struct options_backup, full_every_ms),
+     .min = 10, .max = 31u * 24u * 3600000u, .fallback = "1d",
+     .help = "with --follow: the time between two full backups"},
+    {"--keep", "TIME", OPTION_TEXT, offsetof(struct options_backup, keep), .fallback = "14d",
+     .help = "with --follow: remove the files that no moment of this last period needs"},
     CONNECT_OPTIONS(options_backup),
     {.name = NULL},
 };

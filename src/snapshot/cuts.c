@@ -163,7 +163,8 @@ enum status cuts_expect(struct cuts *c, uint64_t backup)
 void cuts_freeze(struct cuts *c,
                  const struct cut_name *name,
                  struct keyspace home,
-                 const struct database *databases)
+                 const struct database *databases,
+                 const struct history *history)
 {
     struct backup *b = find_backup(c, name->backup);
     unsigned attempts = 0;
@@ -180,6 +181,7 @@ void cuts_freeze(struct cuts *c,
     struct cut *cut = mem_alloc_zero(sizeof *cut);
     cut->name = *name;
     cut->group = frozen_group_open(c->store, home, databases);
+    frozen_group_add_history(&cut->group, history);
     list_insert_before(b->cuts.next, &cut->link);
 }
 

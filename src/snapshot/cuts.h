@@ -33,11 +33,12 @@ void cuts_flush(struct cuts *c, bool is_disk_full);
  * effect, if there are too many backups.
  */
 MUST_CHECK enum status cuts_expect(struct cuts *c, uint64_t backup);
-/* Freezes a group as frozen_group_open does, but only for a backup that was announced. */
+/* Freezes a group with its history, but only for a backup that was announced. */
 void cuts_freeze(struct cuts *c,
                  const struct cut_name *name,
                  struct keyspace home,
-                 const struct database *databases);
+                 const struct database *databases,
+                 const struct history *history);
 /* Notes that the backup goes on, and returns true if this node has that state. */
 bool cuts_keep(struct cuts *c, const struct cut_name *name);
 void cuts_end(struct cuts *c, uint64_t backup);

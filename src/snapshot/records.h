@@ -12,12 +12,16 @@ struct frozen_group {
     struct store_snapshot *snapshot;
     struct keyspace home; /* The owner may narrow its bounds. */
     uint32_t epochs[DATABASES_STORED];
+    struct history history; /* off, unless frozen_group_add_history was called */
 };
 
 /* The keyspace is that of loans_keyspace. The cost grows with the group's buffered rows. */
 struct frozen_group frozen_group_open(struct store *store,
                                       struct keyspace home,
                                       const struct database *databases);
+
+/* Freezes the history too. Nothing may have been written since frozen_group_open. */
+void frozen_group_add_history(struct frozen_group *group, const struct history *history);
 
 struct record_chunk {
     struct buf records;

@@ -1,12 +1,16 @@
-/* `dougong backup FILE` writes a backup of a running cluster. */
+/* `dougong backup FILE` writes a backup of a running cluster, and --follow goes on doing so. */
 #include <inttypes.h>
+#include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/random.h>
 
+#include "backup/follow.h"
 #include "backup/take.h"
 #include "backup/versions.h"
 #include "config/options_backup.h"
 #include "verbs/files/descriptor.h"
+#include "verbs/files/directory.h"
 #include "verbs/files/input.h"
 #include "verbs/files/key_file.h"
 #include "verbs/files/output.h"
@@ -26,6 +30,9 @@ struct job {
     struct temporary versions; /* of the base */
     struct link link;
     struct output *output;
+    /* The rest is for --follow. */
+    struct error trouble; /* that was shown last, unless all is well again */
+    bool has_written;
 };
 
 /* The whole base is checked, because a backup that builds on a damaged one is worthless. */
@@ -154,6 +161,80 @@ static enum status run(struct job *j, struct error *error)
     return s;
 }
 
+/* ---- following ------------------------------------------------------------------------------- */
+
+static void draw(void *owner, uint8_t *out_bytes, size_t size)
+{
+    (void)owner;
+    int result = getentropy(out_bytes, size);
+    ensure(result == 0);
+}
+
+/* Deltas are too many for a line each. One is shown only as the sign that they work again. */
+static void on_written(void *owner, const struct backup_writer *writer)
+{
+    struct job *j = owner;
+    const struct backup_manifest *m = backup_writer_manifest(writer);
+    if (!m->is_delta || !j->has_written || j->trouble.code != STATUS_OK) {
+        progress_end();
+        (void)fprintf(stderr,
+                      "%s: %s of %s%s\n",
+                      backup_file_name(backup_file_of(m)).text,
+                      m->is_delta ? "delta" : "full backup",
+                      backup_counts_text(backup_writer_counts(writer)).text,
+                      j->key.secret.size > 0 ? ", encrypted" : "");
+    }
+    j->has_written = true;
+    j->trouble = (struct error){0};
+}
+
+static void on_warning(void *owner, const char *text)
+{
+    struct job *j = owner;
+    if (strcmp(j->trouble.text, text) != 0) {
+        progress_end();
+        (void)fprintf(stderr, "dougong: %s\n", text);
+        (void)error_set(&j->trouble, STATUS_BUSY, "%s", text);
+    }
+}
+
+/* A file has no name until it is whole, so there is nothing to finish. */
+static void on_stop(int number)
+{
+    (void)number;
+    _Exit(EXIT_SUCCESS);
+}
+
+/* It ends only if it cannot begin. Later, nobody may be there to start it again. */
+static enum status follow(struct job *j, struct error *error)
+{
+    struct backup_follow_options options = {.secret = j->key.secret,
+                                            .every_ms = j->options.every_ms,
+                                            .full_every_ms = j->options.full_every_ms,
+                                            .keep_ms = j->options.keep_ms,
+                                            .owner = j,
+                                            .random = draw,
+                                            .written = on_written,
+                                            .warn = on_warning,
+                                            .block_bytes = OUTPUT_BLOCK_BYTES};
+    ensure(signal(SIGTERM, on_stop) != SIG_ERR && signal(SIGINT, on_stop) != SIG_ERR);
+    enum status s =
+        directory_open(j->options.files.path[0], DIRECTORY_WRITE, &options.directory, error);
+    if (s != STATUS_OK) {
+        return s;
+    }
+    struct backup_follower *f = backup_follower_create(&j->link.port, &options);
+    while ((s = backup_follower_step(f)) != STATUS_INVALID || j->has_written) {
+        if (s != STATUS_OK) {
+            error_join(error, s, "trying again");
+            on_warning(j, error->text);
+        }
+    }
+    backup_follower_destroy(f);
+    directory_close(options.directory);
+    return s;
+}
+
 int backup_run(struct command_line *line)
 {
     static struct job j;
@@ -170,7 +251,9 @@ int backup_run(struct command_line *line)
         return usage_refuse(&line->error);
     }
     link_init(&j.link, &a, "backing up");
-    int exit_status = usage_exit_status(run(&j, &j.link.port.error), &j.link.port.error);
+    struct error *error = &j.link.port.error;
+    int exit_status =
+        usage_exit_status(j.options.follows ? follow(&j, error) : run(&j, error), error);
     link_deinit(&j.link);
     asker_deinit(&a);
     return exit_status;

@@ -93,6 +93,13 @@ static void print_manifest(const struct backup_manifest *m)
     } else if (m->is_partial) {
         printf("  kind     partial, with %u of %u slots\n", backup_manifest_slots(m), SLOT_COUNT);
         verify_print_gaps(stdout, m);
+    } else if (m->is_delta) {
+        printf("  kind     delta; it follows %s\n", backup_id_text(m->base).text);
+        for (unsigned i = 0; i < LIMIT_DATABASES; i++) {
+            if ((m->flushed & 1u << i) != 0) {
+                printf("  flushed  db%u\n", i);
+            }
+        }
     } else if (backup_manifest_is_incremental(m)) {
         printf("  kind     incremental; it needs the backup %s\n", backup_id_text(m->base).text);
     } else {
@@ -125,13 +132,16 @@ static void print_contents(const struct backup_reader *r, uint64_t file_bytes)
     if (backup_manifest_is_incremental(backup_reader_manifest(r))) {
         printf("  changed  %" PRIu64 "\n", c->records[BACKUP_OBJECT]);
     }
+    if (backup_reader_manifest(r)->is_delta) {
+        printf("  deleted  %" PRIu64 "\n", c->records[BACKUP_DELETED]);
+    }
     if (backup_reader_manifest(r)->has_catalog) {
         printf("  catalog  %susers, %sfunctions, %" PRIu64 " script%s\n",
                c->records[BACKUP_USERS] > 0 ? "" : "no ",
                c->records[BACKUP_LIBRARIES] > 0 ? "" : "no ",
                c->records[BACKUP_SCRIPT],
                c->records[BACKUP_SCRIPT] == 1 ? "" : "s");
-    } else {
+    } else if (!backup_reader_manifest(r)->is_delta) {
         printf("  catalog  lost, with all users, functions and scripts\n");
     }
     printf("  size     %s, for %s of records\n",

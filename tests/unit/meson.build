@@ -259,7 +259,7 @@ unit_tests = {
     'rescue': ['choice', 'ledger', 'order', 'verdict'],
     'node': ['map_exchange', 'priority', 'rebuild', 'zookeeper'],
     'client': ['errors', 'retry', 'window'],
-    'backup': ['chain', 'reader', 'timeline', 'timestamp'],
+    'backup': ['chain', 'delta', 'reader', 'timeline', 'timestamp'],
     'migrate': ['export', 'import', 'rdb_file'],
     'verbs': ['key_file', 'show'],
     'main': ['cores', 'large_blocks'],

@@ -101,6 +101,7 @@ static const char *const help_lines[] = {
     "SPLIT [<group>]",
     "    Plan to give half of the group, or of the largest one, to a new group.",
     "BACKUP BEGIN|PROBE|END|DONE <id>",
+    "BACKUP FOLLOW|DELTA <interval-ms>",
     "CUT <id>",
     "PARTIALCUT <id> <lost-groups>",
     "PULL <request>",
@@ -118,7 +119,7 @@ static const char *const help_lines[] = {
     "    Return how far the groups are, and give one records, for `dougong restore`.",
     "STANDBY (BEGIN | STORE | COMMIT | STATE) ...",
     "    Stage a delta and have all groups apply it, for `dougong restore`.",
-    "CATALOG (STATE | READ | SETTINGS | SCRIPTS <cursor> | STORE <kind> <bytes>)",
+    "CATALOG (STATE | READ | SETTINGS | SCRIPTS <cursor>|VERSION | STORE <kind> <bytes>)",
     "    Give or take users, libraries and scripts, for `dougong backup` and `restore`.",
     "ZNODES <key> <step>",
     "    Take a step of `dougong import --zookeeper`.",
@@ -237,7 +238,7 @@ static const struct command dougong_subcommands[] = {
         .level = LEVEL_BACKUP,
         .arity = -3,
         .arity_max = 5,
-        .syntax = "<STATE | READ | SETTINGS | SCRIPTS cursor:int | STORE kind bytes>",
+        .syntax = "<STATE | READ | SETTINGS | SCRIPTS <cursor:int | VERSION> | STORE kind bytes>",
         .flags = COMMAND_PREPARED | COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI |
                  COMMAND_STALE_OK | COMMAND_SKIP_MONITOR | COMMAND_SKIP_SLOWLOG,
         .complexity = "O(N) where N is the size of the users, libraries or scripts",
@@ -297,7 +298,7 @@ static const struct command dougong_subcommands[] = {
                    PREPARE_BACKUP,
                    AUDIT_ALWAYS,
                    4,
-                   "<BEGIN | PROBE | END | DONE> id:int",
+                   "<BEGIN | PROBE | END | DONE | FOLLOW | DELTA> id:int",
                    "Announces a backup to all nodes, ends it, or notes its success"),
     {
         /* It is logged like a write, but changes no key, and must work on full disks. */

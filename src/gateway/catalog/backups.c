@@ -135,10 +135,29 @@ static void note_success(struct catalog_routine *routine, struct cut_name name)
     }
 }
 
+/* FOLLOW has its effect on the session (gateway/session/audit.c). */
+static void serve_follower(struct catalog_routine *routine, uint64_t every_ms, bool has_file)
+{
+    const struct catalog_options *o = &routine->catalog->options;
+    if (*o->level < LEVEL_HISTORY) {
+        (void)routine_fail(routine, "TRYAGAIN all nodes must be up and upgraded first");
+        return;
+    }
+    buf_clear(&routine->answer, 0);
+    buf_printf(&routine->answer, "%" PRIu64 " %" PRIu64, env_time_ms(o->env), every_ms);
+    struct bytes args[2] = {buf_bytes(&routine->answer)};
+    if (!has_file || routine_ask_metadata(routine, COMMAND_ID_SET, LAST_DELTA_KEY, args)) {
+        resp_write_simple(&routine->out, "OK");
+    }
+}
+
 void catalog_backup(struct catalog_routine *routine)
 {
     struct cut_name name = {0};
-    if (!cluster_backup_id_read(routine->args[3], &name.backup, &routine->out)) {
+    /* An interval of 0 says that no further delta is to be expected. */
+    bool is_retiring =
+        bytes_equal_nocase(routine->args[2], "delta") && bytes_equal_text(routine->args[3], "0");
+    if (!is_retiring && !cluster_backup_id_read(routine->args[3], &name.backup, &routine->out)) {
         return;
     }
     if (bytes_equal_nocase(routine->args[2], "begin")) {
@@ -147,6 +166,10 @@ void catalog_backup(struct catalog_routine *routine)
         probe(routine);
     } else if (bytes_equal_nocase(routine->args[2], "done")) {
         note_success(routine, name);
+    } else if (bytes_equal_nocase(routine->args[2], "follow")) {
+        serve_follower(routine, name.backup, false);
+    } else if (bytes_equal_nocase(routine->args[2], "delta")) {
+        serve_follower(routine, name.backup, true);
     } else if (!bytes_equal_nocase(routine->args[2], "end")) {
         (void)routine_fail(routine, ERROR_SYNTAX);
     } else if (ask_about(routine, CATALOG_BACKUP_END, name)) {

@@ -6,6 +6,7 @@
 
 #include "acl/patches.h"
 #include "base/level.h"
+#include "format/txn_message.h"
 #include "gateway/catalog/internal.h"
 #include "protocol/error_texts.h"
 
@@ -118,6 +119,26 @@ static bool scan_scripts(struct catalog_routine *routine,
     return is_good || routine_fail(routine, "ERR the stored scripts make no sense");
 }
 
+/* The version is 0 while there is no script. */
+static void read_scripts_version(struct catalog_routine *routine, struct buf *key)
+{
+    struct txn_answer answer;
+    txn_key_append(key, &(struct txn_key){.key = bytes_of_text(CATALOG_KEY_SCRIPTS)});
+    struct call_request request = {.id = COMMAND_ID_VERSIONS,
+                                   .args = {buf_bytes(key)},
+                                   .pass = routine->pass};
+    if (!routine_ask_group(routine, &request)) {
+        return;
+    }
+    if (txn_answer_read(routine->call.value.text, &answer) != STATUS_OK ||
+        answer.versions.size != sizeof(uint64_t)) {
+        (void)routine_fail(routine, "TRYAGAIN the metadata group has given no version");
+        return;
+    }
+    uint64_t version = get_u64_le(answer.versions.data);
+    resp_write_integer(&routine->out, (version & TXN_VERSION_ABSENT) != 0 ? 0 : (int64_t)version);
+}
+
 static void read_scripts(struct catalog_routine *routine, struct buf *records)
 {
     int64_t cursor = 0;
@@ -166,6 +187,8 @@ void catalog_records(struct catalog_routine *routine)
         read_state(routine, is_form(routine, "read", 3), &records);
     } else if (is_form(routine, "settings", 3)) {
         read_settings(routine, &records);
+    } else if (is_form(routine, "scripts", 4) && bytes_equal_nocase(routine->args[3], "version")) {
+        read_scripts_version(routine, &records);
     } else if (is_form(routine, "scripts", 4)) {
         read_scripts(routine, &records);
     } else if (is_form(routine, "store", 5)) {

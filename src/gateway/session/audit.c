@@ -45,11 +45,26 @@ static bool is_shown(const struct txn_command *c, size_t arg)
            (c->command->secrets == SECRETS_RULES && (arg == 2 || rule_is_public(c->args[arg])));
 }
 
-void session_audit(const struct session *session, const struct txn_command *c)
+static bool is_step_of_backup(const struct txn_command *c)
+{
+    return c->command->preparation == PREPARE_BACKUP || c->command->id == COMMAND_ID_CUT ||
+           (c->command->preparation == PREPARE_RECORDS && !bytes_equal_nocase(c->args[2], "store"));
+}
+
+/* The line of BACKUP FOLLOW stands for all backups that its connection takes afterwards. */
+void session_audit(struct session *session, const struct txn_command *c)
 {
     struct buf line = buf_empty(BUF_UNBOUNDED);
     size_t i = 0;
+    if (session->takes_deltas && c->command->preparation != PREPARE_PULL && !is_step_of_backup(c)) {
+        session->takes_deltas = false; /* It might log in as another user. */
+    }
     if (!is_administrative(c) || session->is_inquiry) {
+        return;
+    }
+    if (c->command->preparation == PREPARE_BACKUP && bytes_equal_nocase(c->args[2], "follow")) {
+        session->takes_deltas = true;
+    } else if (session->takes_deltas) {
         return;
     }
     struct credentials sender = {.user = client_user_name(&session->client)};

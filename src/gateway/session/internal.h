@@ -112,7 +112,7 @@ bool session_may_have_resubscribed(const struct session *session);
 bool session_route_own(struct session_request *r, const struct txn_command *c);
 
 /* audit.c */
-void session_audit(const struct session *session, const struct txn_command *c);
+void session_audit(struct session *session, const struct txn_command *c);
 
 /* lock.c */
 /* Parses a LOCKER command. Returns false after writing the error. */

@@ -130,6 +130,7 @@ struct session {
     bool is_closing;       /* session_close was called; implies is_gone */
     bool is_released;      /* session_release was called; implies is_closing */
     bool monitors_cluster; /* The other nodes send their lines for it. */
+    bool takes_deltas;     /* It has sent DOUGONG BACKUP FOLLOW. */
     bool is_parked;    /* a stop has ended its blocking pop; it stays open for the grace period */
     bool is_dismissed; /* its user is gone, so it ends after the command that is being prepared */
 };

@@ -56,7 +56,11 @@ enum status shard_cut_apply(struct shard *s, const struct command_call *call)
         summary.bytes += s->state.databases[i].bytes;
     }
     if (s->options.cuts != NULL) {
-        cuts_freeze(s->options.cuts, &summary.name, s->saved.home, s->state.databases);
+        cuts_freeze(s->options.cuts,
+                    &summary.name,
+                    s->saved.home,
+                    s->state.databases,
+                    &s->state.history);
     }
     struct buf encoded = buf_empty(BUF_UNBOUNDED);
     if (is_partial) {

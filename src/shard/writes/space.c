@@ -83,7 +83,8 @@ static bool is_of_backup(struct shard *s, const struct command *command)
     }
     return COMMAND_ID_IS_CUT(command->id) ||
            (s->options.group == 0 && command->id == COMMAND_ID_SET &&
-            bytes_equal_text(s->args.list[1], LAST_BACKUP_KEY));
+            (bytes_equal_text(s->args.list[1], LAST_BACKUP_KEY) ||
+             bytes_equal_text(s->args.list[1], LAST_DELTA_KEY)));
 }
 
 bool shard_has_space_for(struct shard *s, const struct shard_request *r)

@@ -49,6 +49,7 @@
     "+SPLIT [<group>]\r\n"                                                                         \
     "+    Plan to give half of the group, or of the largest one, to a new group.\r\n"              \
     "+BACKUP BEGIN|PROBE|END|DONE <id>\r\n"                                                        \
+    "+BACKUP FOLLOW|DELTA <interval-ms>\r\n"                                                       \
     "+CUT <id>\r\n"                                                                                \
     "+PARTIALCUT <id> <lost-groups>\r\n"                                                           \
     "+PULL <request>\r\n"                                                                          \
@@ -66,7 +67,7 @@
     "+    Return how far the groups are, and give one records, for `dougong restore`.\r\n"         \
     "+STANDBY (BEGIN | STORE | COMMIT | STATE) ...\r\n"                                            \
     "+    Stage a delta and have all groups apply it, for `dougong restore`.\r\n"                  \
-    "+CATALOG (STATE | READ | SETTINGS | SCRIPTS <cursor> | STORE <kind> <bytes>)\r\n"             \
+    "+CATALOG (STATE | READ | SETTINGS | SCRIPTS <cursor>|VERSION | STORE <kind> <bytes>)\r\n"     \
     "+    Give or take users, libraries and scripts, for `dougong backup` and `restore`.\r\n"      \
     "+ZNODES <key> <step>\r\n"                                                                     \
     "+    Take a step of `dougong import --zookeeper`.\r\n"                                        \

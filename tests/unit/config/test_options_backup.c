@@ -26,6 +26,19 @@ TEST(a_dash_is_a_file_and_a_short_option_is_not)
     CHECK(says(PARSE(backup, &o, "--verify", "-", "-"), "only one of the files"));
 }
 
+TEST(a_follower_keeps_files_for_a_time_with_a_unit)
+{
+    static struct options_backup o;
+    CHECK_EQ(PARSE(backup, &o, "--follow", "a"), STATUS_OK);
+    CHECK(o.every_ms == 10000 && o.full_every_ms == 86400000 && o.keep_ms == 1209600000);
+    CHECK_EQ(PARSE(backup, &o, "a", "--follow", "--keep", "100d"), STATUS_OK);
+    CHECK_EQ(o.keep_ms, 8640000000);
+    CHECK(says(PARSE(backup, &o, "--follow", "a", "--keep", "14"), "with its unit"));
+    CHECK(says(PARSE(backup, &o, "--follow", "-"), "one DIR"));
+    CHECK(says(PARSE(backup, &o, "--follow", "a", "--partial"), "none of"));
+    CHECK(says(PARSE(backup, &o, "a", "--every", "1s"), "need --follow"));
+}
+
 TEST(restore_takes_files_up_to_the_limit_or_aborts)
 {
     static struct options_restore o;

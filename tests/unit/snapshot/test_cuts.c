@@ -89,7 +89,7 @@ static void put_pages(const char *key, const char *pages)
 
 static void freeze(struct cut_name name)
 {
-    cuts_freeze(w.cuts, &name, home, w.databases);
+    cuts_freeze(w.cuts, &name, home, w.databases, &(struct history){0});
 }
 
 static void on_answer(const struct cut_asker *asker, struct bytes reply)

@@ -1,0 +1,455 @@
+/*
+ * All that a follower knows is in its directory, so it may be killed anywhere. Writing a full
+ * backup and checking one can take hours, so both pause for the deltas that are due (DELTA-5).
+ */
+#include "backup/follow.h"
+
+#include "backup/reader.h"
+#include "backup/retention.h"
+#include "backup/take_internal.h"
+#include "base/mem.h"
+
+#define MINUTE_MS ((uint64_t)60 * SECOND_MS)
+/* A periodic full backup that has failed is tried again after this time. */
+#define FULL_RETRY_MS (5 * MINUTE_MS)
+/* The directory may have 100,000 files, so it is listed only this often. */
+#define SURVEY_MS (10 * MINUTE_MS)
+/* A gap between two cuts ages the earlier files by no more than this, beyond the interval. */
+#define GAP_MS_MAX (60 * MINUTE_MS)
+/* After a failure, the next cut does not wait for a longer interval than this. */
+#define FAILURE_PAUSE_MS ((uint64_t)10 * SECOND_MS)
+
+struct backup_follower {
+    struct client_link *link;
+    struct backup_follow_options options;
+    struct backup_key_cache key_cache;
+    struct backup_manifest last; /* Its sequence is 0 if no file could be read. */
+    struct backup_manifest delta;
+    struct backup_file full; /* Deltas lead from it to `last`; otherwise its sequence is 0. */
+    uint64_t sequence;       /* the highest in the directory */
+    uint64_t damaged;        /* the sequence of a full backup that has failed its check */
+    /* These are times of the link. */
+    uint64_t cut_due_ms;
+    uint64_t survey_due_ms;
+    uint64_t full_retry_ms; /* 0 unless the last full backup has failed */
+    bool has_resumed;
+    bool has_base; /* A delta may build on `last`. */
+    bool is_connected;
+};
+
+static uint64_t now_ms(const struct backup_follower *f)
+{
+    return f->link->now_ms(f->link);
+}
+
+static void warn(const struct backup_follower *f, const char *consequence, struct error cause)
+{
+    (void)error_wrap(&cause, cause.code, "%s", consequence);
+    if (f->options.warn != NULL) {
+        f->options.warn(f->options.owner, cause.text);
+    }
+}
+
+/* ---- files ----------------------------------------------------------------------------------- */
+
+struct reading {
+    struct backup_source *source;
+    struct backup_reader *reader;
+};
+
+static enum status reading_open(struct backup_follower *f,
+                                struct backup_file file,
+                                struct reading *r)
+{
+    struct backup_directory *d = f->options.directory;
+    struct backup_file_name name = backup_file_name(file);
+    struct error *error = &f->link->error;
+    enum status s = d->open(d, name.text, &r->source, error);
+    if (s == STATUS_OK) {
+        s = backup_reader_open_cached(r->source,
+                                      f->options.secret,
+                                      &f->key_cache,
+                                      &r->reader,
+                                      error);
+    }
+    if (s != STATUS_OK) {
+        return s;
+    }
+    struct backup_file_name own =
+        backup_file_name(backup_file_of(backup_reader_manifest(r->reader)));
+    return strcmp(own.text, name.text) == 0
+               ? STATUS_OK
+               : error_set(error, STATUS_CORRUPT, "%s was written under another name", name.text);
+}
+
+static void reading_close(struct backup_follower *f, struct reading *r)
+{
+    backup_reader_close(r->reader);
+    if (r->source != NULL) {
+        f->options.directory->close(f->options.directory, r->source);
+    }
+}
+
+static bool is_damage(enum status s)
+{
+    return s == STATUS_CORRUPT || s == STATUS_INCOMPLETE || s == STATUS_MALFORMED;
+}
+
+struct writing {
+    struct backup_sink *sink;
+    struct backup_writer *writer;
+};
+
+static enum status writing_open(struct backup_follower *f,
+                                struct take *t,
+                                const struct backup_manifest *m,
+                                struct writing *w)
+{
+    const struct backup_follow_options *o = &f->options;
+    struct backup_file_name name = backup_file_name(backup_file_of(m));
+    enum status s = o->directory->create(o->directory, name.text, &w->sink, &f->link->error);
+    if (s != STATUS_OK) {
+        return s;
+    }
+    struct backup_writer_config config = {.sink = w->sink,
+                                          .secret = o->secret,
+                                          .block_bytes = o->block_bytes,
+                                          .has_cheap_key = o->has_cheap_key,
+                                          .key_cache = &f->key_cache};
+    o->random(o->owner, config.salt, sizeof config.salt);
+    w->writer = backup_writer_create(&config);
+    return take_begin_file(t, w->writer, m);
+}
+
+/* Names the file if the status is OK, and discards it otherwise. */
+static enum status writing_close(struct backup_follower *f, struct writing *w, enum status s)
+{
+    const struct backup_follow_options *o = &f->options;
+    if (s == STATUS_OK) {
+        s = o->directory->commit(o->directory, w->sink, &f->link->error);
+        /* Only the directory knows whether a failed file has got its name (DELTA-4). */
+        f->has_resumed = f->has_resumed && s == STATUS_OK;
+    } else if (w->writer != NULL) {
+        o->directory->discard(o->directory, w->sink);
+    }
+    if (s == STATUS_OK && o->written != NULL) {
+        o->written(o->owner, w->writer);
+    }
+    backup_writer_destroy(w->writer);
+    return s;
+}
+
+/* ---- cuts ------------------------------------------------------------------------------------ */
+
+static struct take *cut_create(struct backup_follower *f)
+{
+    const struct backup_follow_options *o = &f->options;
+    struct backup_take_options options = {.chunk_bytes = o->chunk_bytes,
+                                          .pulls_ahead = o->pulls_ahead,
+                                          .patience_ms = o->patience_ms};
+    o->random(o->owner, options.id, sizeof options.id);
+    struct take *t = take_create(f->link, &options);
+    t->every_ms = o->every_ms;
+    t->retry.is_connected = f->is_connected;
+    f->cut_due_ms = now_ms(f) + o->every_ms;
+    return t;
+}
+
+static void cut_destroy(struct backup_follower *f, struct take *t, enum status s)
+{
+    take_end(t, s == STATUS_OK);
+    f->is_connected = t->retry.is_connected;
+    take_destroy(t);
+}
+
+static enum status cut(struct backup_follower *f, struct take *t)
+{
+    struct backup_manifest *m = &t->manifest;
+    uint32_t with_history = 0;
+    enum status s = f->is_connected ? STATUS_OK : client_connect(&t->retry);
+    s = s == STATUS_OK ? take_cut(t) : s;
+    if (s != STATUS_OK) {
+        return s;
+    }
+    m->sequence = f->sequence + 1;
+    if (f->last.sequence > 0 && memcmp(f->last.cluster, m->cluster, BACKUP_ID_BYTES) != 0) {
+        return error_set(&f->link->error,
+                         STATUS_INVALID,
+                         "%s has the backups of another cluster; name a new directory",
+                         f->options.directory->name);
+    }
+    for (uint32_t i = 0; i < m->range_count; i++) {
+        with_history += m->ranges[i].history.offset > 0;
+    }
+    if (with_history == 0) {
+        return error_set(
+            &f->link->error,
+            STATUS_INVALID,
+            "the cluster keeps no history; turn it on, as with `CONFIG SET history-time 1h`");
+    }
+    return with_history == m->range_count
+               ? STATUS_OK
+               : error_set(&f->link->error, STATUS_BUSY, "some groups keep no history yet");
+}
+
+static void note(struct backup_follower *f, struct take *t, const char *word, uint64_t number)
+{
+    if (take_note(t, word, number) != STATUS_OK) {
+        warn(f, "the file is good, but the cluster's metrics may not show it", f->link->error);
+    }
+}
+
+/* The first file of this cut has got its name. */
+static void advance(struct backup_follower *f, struct take *t)
+{
+    f->last = t->manifest;
+    f->sequence = f->last.sequence;
+    f->has_base = true;
+    note(f, t, "DELTA", f->options.every_ms);
+}
+
+/* If there can be no delta, this succeeds and leaves the follower without a base. */
+static enum status write_delta(struct backup_follower *f, struct take *t)
+{
+    struct backup_manifest *m = &f->delta;
+    struct writing w = {0};
+    struct error obstacle;
+    *m = t->manifest;
+    m->is_delta = true;
+    m->has_catalog = m->catalog_crc != f->last.catalog_crc;
+    m->base_time_ms = f->last.time_ms;
+    memcpy(m->base, f->last.id, BACKUP_ID_BYTES);
+    enum status s =
+        take_plan_delta(t, &f->last, f->options.changed_bytes_max, &m->flushed, &obstacle);
+    if (s == STATUS_OK && obstacle.code != STATUS_OK) {
+        warn(f, "a full backup is needed", obstacle);
+        f->has_base = false;
+        return STATUS_OK;
+    }
+    s = s == STATUS_OK ? writing_open(f, t, m, &w) : s;
+    s = writing_close(f, &w, s == STATUS_OK ? take_copy(t) : s);
+    if (s == STATUS_OK) {
+        advance(f, t);
+    }
+    return s;
+}
+
+/* Returns when long work has to pause, or 0. It gets some time even if deltas are late. */
+static uint64_t next_pause_ms(const struct backup_follower *f)
+{
+    const struct backup_follow_options *o = &f->options;
+    uint64_t earliest_ms = now_ms(f) + o->every_ms / 2 + 1;
+    bool has_deltas = f->has_resumed && f->has_base && o->every_ms < o->full_every_ms;
+    return has_deltas ? MAX(f->cut_due_ms, earliest_ms) : 0;
+}
+
+static void write_delta_between(struct backup_follower *f)
+{
+    struct take *t = cut_create(f);
+    enum status s = cut(f, t);
+    s = s == STATUS_OK ? write_delta(f, t) : s;
+    cut_destroy(f, t, s);
+    if (s != STATUS_OK) {
+        warn(f, "a delta has failed", f->link->error);
+    }
+}
+
+static enum status copy_with_pauses(struct backup_follower *f, struct take *t)
+{
+    for (;;) {
+        /* The nodes may have given the last one up because of a long pause. */
+        t->pause_ms = f->full_retry_ms == 0 ? next_pause_ms(f) : 0;
+        enum status s = take_copy(t);
+        if (s != STATUS_INCOMPLETE) {
+            return s;
+        }
+        f->is_connected = t->retry.is_connected;
+        write_delta_between(f);
+        t->retry.is_connected = f->is_connected;
+    }
+}
+
+static enum status write_full(struct backup_follower *f, struct take *t)
+{
+    struct writing w = {0};
+    bool is_first = !f->has_base;
+    take_plan_all(t);
+    enum status s = writing_open(f, t, &t->manifest, &w);
+    s = writing_close(f, &w, s == STATUS_OK ? copy_with_pauses(f, t) : s);
+    if (s != STATUS_OK) {
+        f->full_retry_ms = now_ms(f) + MIN(f->options.full_every_ms, FULL_RETRY_MS);
+        return s;
+    }
+    f->full_retry_ms = 0;
+    f->full = backup_file_of(&t->manifest);
+    if (is_first) {
+        advance(f, t);
+    }
+    note(f, t, "DONE", t->id);
+    return STATUS_OK;
+}
+
+/* A time that was set back must not put the next one off for as long. */
+static bool is_full_due(const struct backup_follower *f, uint64_t time_ms)
+{
+    uint64_t apart_ms = MAX(time_ms, f->full.time_ms) - MIN(time_ms, f->full.time_ms);
+    return (f->full.sequence == 0 || apart_ms >= f->options.full_every_ms) &&
+           now_ms(f) >= f->full_retry_ms;
+}
+
+static enum status write_files(struct backup_follower *f)
+{
+    struct take *t = cut_create(f);
+    enum status s = cut(f, t);
+    s = s == STATUS_OK && f->has_base ? write_delta(f, t) : s;
+    if (s == STATUS_OK && (!f->has_base || is_full_due(f, t->manifest.time_ms))) {
+        s = write_full(f, t);
+    }
+    cut_destroy(f, t, s);
+    return s;
+}
+
+/* ---- the directory --------------------------------------------------------------------------- */
+
+static void find_full(struct backup_follower *f, const struct backup_listing *listing)
+{
+    const struct backup_file *full = retention_current_full(listing);
+    f->full = full != NULL && full->sequence != f->damaged ? *full : (struct backup_file){0};
+}
+
+/* Only a whole file is a base. An earlier one still tells whose directory this is. */
+static enum status read_last(struct backup_follower *f, struct backup_file file)
+{
+    struct reading r = {0};
+    enum status s = reading_open(f, file, &r);
+    if (s == STATUS_OK) {
+        f->last = *backup_reader_manifest(r.reader);
+    }
+    if (s == STATUS_OK && file.sequence == f->sequence) {
+        s = backup_reader_finish(r.reader, &f->link->error);
+        f->has_base = s == STATUS_OK;
+    }
+    reading_close(f, &r);
+    if (is_damage(s)) {
+        warn(f, "a full backup is needed", f->link->error);
+        f->full.sequence = 0;
+        return STATUS_OK;
+    }
+    return s == STATUS_UNSUPPORTED ? STATUS_INVALID : s;
+}
+
+static enum status resume(struct backup_follower *f)
+{
+    struct backup_listing listing = {0};
+    enum status s = backup_directory_list(f->options.directory, &listing, &f->link->error);
+    f->has_base = false;
+    f->last.sequence = 0;
+    f->sequence = listing.count > 0 ? listing.files[listing.count - 1].sequence : 0;
+    find_full(f, &listing);
+    for (size_t i = listing.count; s == STATUS_OK && f->last.sequence == 0 && i > 0; i--) {
+        s = read_last(f, listing.files[i - 1]);
+    }
+    backup_listing_deinit(&listing);
+    f->has_resumed = s == STATUS_OK;
+    return s;
+}
+
+static enum status check_full(struct backup_follower *f, struct backup_file file)
+{
+    struct reading r = {0};
+    struct backup_record record;
+    enum status s = reading_open(f, file, &r);
+    if (s == STATUS_OK) {
+        uint64_t pause_ms = next_pause_ms(f);
+        while ((s = backup_reader_next(r.reader, &record, &f->link->error)) == STATUS_OK) {
+            if (pause_ms > 0 && now_ms(f) >= pause_ms) {
+                write_delta_between(f);
+                pause_ms = next_pause_ms(f);
+            }
+        }
+        s = s == STATUS_NOT_FOUND ? STATUS_OK : s;
+    }
+    if (s == STATUS_OK &&
+        memcmp(backup_reader_manifest(r.reader)->cluster, f->last.cluster, BACKUP_ID_BYTES) != 0) {
+        s = error_set(&f->link->error, STATUS_CORRUPT, "%s is of another cluster", r.source->name);
+    }
+    reading_close(f, &r);
+    return s;
+}
+
+/* The newest files go first, so that those that are left can be restored at any time. */
+static enum status prune(struct backup_follower *f, const struct backup_listing *listing)
+{
+    const struct backup_follow_options *o = &f->options;
+    const struct backup_file *oldest =
+        retention_oldest_needed(listing, o->keep_ms, o->every_ms + GAP_MS_MAX);
+    if (oldest == NULL || oldest->sequence == listing->files[0].sequence ||
+        oldest->sequence == f->damaged) {
+        return STATUS_OK;
+    }
+    enum status s = check_full(f, *oldest);
+    f->damaged = is_damage(s) ? oldest->sequence : f->damaged;
+    for (size_t i = listing->count; s == STATUS_OK && i-- > 0;) {
+        if (listing->files[i].sequence < oldest->sequence) {
+            struct backup_file_name name = backup_file_name(listing->files[i]);
+            s = o->directory->remove(o->directory, name.text, &f->link->error);
+        }
+    }
+    return s;
+}
+
+/* This also notices if somebody has removed a file that the latest moment needs. */
+static void survey(struct backup_follower *f)
+{
+    struct backup_listing listing = {0};
+    enum status s = backup_directory_list(f->options.directory, &listing, &f->link->error);
+    if (s == STATUS_OK) {
+        s = prune(f, &listing);
+        find_full(f, &listing);
+    }
+    if (s != STATUS_OK) {
+        warn(f, "old files are kept", f->link->error);
+    }
+    backup_listing_deinit(&listing);
+    f->survey_due_ms = now_ms(f) + MIN(f->options.keep_ms / 4, SURVEY_MS);
+}
+
+/* ---- the whole ------------------------------------------------------------------------------- */
+
+enum status backup_follower_step(struct backup_follower *f)
+{
+    uint64_t start_ms = now_ms(f);
+    if (start_ms < f->cut_due_ms) {
+        f->link->sleep(f->link, f->cut_due_ms - start_ms);
+    }
+    enum status s = f->has_resumed ? STATUS_OK : resume(f);
+    s = s == STATUS_OK ? write_files(f) : s;
+    struct error error = f->link->error;
+    /* With a shorter time to keep, an operator makes room on a full disk. */
+    if ((s == STATUS_OK || s == STATUS_NO_SPACE) && now_ms(f) >= f->survey_due_ms) {
+        survey(f);
+    }
+    if (s != STATUS_OK) {
+        f->link->error = error;
+        f->cut_due_ms = now_ms(f) + MIN(f->options.every_ms, FAILURE_PAUSE_MS);
+    }
+    return s;
+}
+
+struct backup_follower *backup_follower_create(struct client_link *link,
+                                               const struct backup_follow_options *options)
+{
+    ensure(options->every_ms > 0);
+    struct backup_follower *f = mem_alloc_zero(sizeof *f);
+    f->link = link;
+    f->options = *options;
+    if (options->changed_bytes_max == 0) {
+        f->options.changed_bytes_max = (size_t)BACKUP_CHANGED_BYTES_MAX;
+    }
+    return f;
+}
+
+void backup_follower_destroy(struct backup_follower *f)
+{
+    mem_free(f);
+}
