@@ -16,12 +16,14 @@ custom_target(
     install: true,
     install_dir: get_option('datadir') / 'bash-completion/completions',
 )
-configure_file(
-    input: 'dougong.service.in',
-    output: 'dougong.service',
-    configuration: {'bindir': get_option('prefix') / get_option('bindir')},
-    install_dir: get_option('prefix') / 'lib/systemd/system',
-)
+foreach unit : ['dougong', 'dougong-backup-follow']
+    configure_file(
+        input: unit + '.service.in',
+        output: unit + '.service',
+        configuration: {'bindir': get_option('prefix') / get_option('bindir')},
+        install_dir: get_option('prefix') / 'lib/systemd/system',
+    )
+endforeach
 install_data(
     'dougong.sysusers',
     rename: 'dougong.conf',
