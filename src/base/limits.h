@@ -369,6 +369,12 @@
 #define LIMIT_CLIENT_PREFIXES 256u
 /* Limits the prefixes of all clients of a node. Each changed key is compared with all of them. */
 #define LIMIT_PREFIXES 16384u
+/* Limits the changes in one reply of CHANGES.READ, whatever its `COUNT`. */
+#define LIMIT_FEED_CHANGES 10000u
+/* Limits the size of a reply of CHANGES.READ, without its last change. The next has the rest. */
+#define LIMIT_FEED_REPLY_BYTES (4u * MIB)
+/* Limits the prefix of CHANGES.READ. */
+#define LIMIT_FEED_PREFIX_BYTES 1024u
 
 /* ---- The history of changes ------------------------------------------------------------------ */
 

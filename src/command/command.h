@@ -67,6 +67,7 @@ enum command_policy {
     COMMAND_BY_CURSOR,      /* on the group of the slot in the cursor args[1] (SCAN) */
     COMMAND_CLUSTER_SCAN,   /* on the gateway, which SCANs one group after another */
     COMMAND_LOCKER,         /* on the gateway's locker, after the handler has parsed it (locks.h) */
+    COMMAND_CHANGE_FEED,    /* on the gateway's change feed, likewise (changes.h) */
 };
 
 enum command_merge {
@@ -97,6 +98,7 @@ enum command_section {
     SECTION_SERVER,
     SECTION_CLUSTER,
     SECTION_LOCKS,
+    SECTION_CHANGES,
 };
 
 /* This describes to COMMAND INFO the keys that follow an option. */
@@ -164,6 +166,7 @@ struct command_clients; /* command/admin/clients.h: the connections of this node
 struct command_admin;   /* command/admin/admin.h: the node, its settings */
 struct script_runner;   /* command/script/script.h */
 struct lock_order;      /* command/locks.h */
+struct changes_query;   /* command/changes.h */
 struct recency;         /* evict/recency.h */
 struct command_call;
 
@@ -283,7 +286,10 @@ struct command_call {
     struct client *client;
     const struct command_server *server;
 
-    struct lock_order *order; /* receives the result of a LOCKER command's handler */
+    union {
+        struct lock_order *order;    /* receives the result of a LOCKER command's handler */
+        struct changes_query *query; /* the same for CHANGE_FEED */
+    };
 };
 
 /* Returns the time up to which a new expiry deletes its key or field at once. */

@@ -16,6 +16,7 @@ command_lib = static_library(
     'room_command',
     files(
         'argument.c',
+        'changes.c',
         'client.c',
         'events.c',
         'fence.c',

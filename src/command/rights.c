@@ -70,7 +70,7 @@ static bool has_channels(const struct selector *s, struct question *q)
     return true;
 }
 
-static enum denial_reason judge(const struct selector *s, struct question *q)
+static bool has_command(const struct selector *s, struct question *q)
 {
     const struct command *c = q->command;
     struct named_command named = {
@@ -79,9 +79,15 @@ static enum denial_reason judge(const struct selector *s, struct question *q)
         .categories = command_categories(c),
         .first_arg = q->arg_count > 1 ? q->args[1] : (struct bytes){0},
     };
-    q->at = 0;
     q->steps += s->commands.size;
-    if (!selector_has_command(s, &named)) {
+    return selector_has_command(s, &named);
+}
+
+static enum denial_reason judge(const struct selector *s, struct question *q)
+{
+    const struct command *c = q->command;
+    q->at = 0;
+    if (!has_command(s, q)) {
         return DENIAL_COMMAND;
     }
     if ((c->flags & COMMAND_PUBSUB) != 0) {
@@ -137,6 +143,21 @@ bool rights_allow_topic(struct bytes rights, struct topic_name topic)
         }
     }
     return false;
+}
+
+bool rights_allow_reading(struct bytes rights,
+                          const struct command *command,
+                          struct bytes key,
+                          uint64_t *steps)
+{
+    struct question q = {.command = command, .arg_count = 1};
+    struct selector s;
+    bool is_allowed = bytes_equal_text(rights, RIGHTS_ALL);
+    while (!is_allowed && rights_next_selector(&rights, &s)) {
+        is_allowed = has_command(&s, &q) && selector_has_key(&s, key, KEY_READ, &q.steps);
+    }
+    *steps += q.steps;
+    return is_allowed;
 }
 
 bool rights_allow_all_keys(struct bytes rights, unsigned uses)

@@ -20,6 +20,11 @@ struct verdict command_may(struct bytes rights,
                            size_t arg_count);
 /* Returns whether a subscription may go on. */
 bool rights_allow_topic(struct bytes rights, struct topic_name topic);
+/* Returns whether a command without keys of its own may show this one. It adds to *steps. */
+bool rights_allow_reading(struct bytes rights,
+                          const struct command *command,
+                          struct bytes key,
+                          uint64_t *steps);
 /* Returns whether the rights include KEY_READ or KEY_WRITE for every key. */
 bool rights_allow_all_keys(struct bytes rights, unsigned uses);
 #define RIGHTS_NEED_ALL_KEYS                                                                       \

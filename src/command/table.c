@@ -531,6 +531,7 @@ static const struct section {
     [SECTION_SERVER] = {"server", 0},
     [SECTION_CLUSTER] = {"cluster", 0},
     [SECTION_LOCKS] = {"locks", 0},
+    [SECTION_CHANGES] = {"changes", 0},
 };
 
 const char *command_section_name(const struct command *command)
@@ -591,7 +592,8 @@ bool command_is_of_body(const struct command *c)
 static void check_policy(const struct command *c)
 {
     bool is_keyed = c->policy == COMMAND_ONE_SHARD || c->policy == COMMAND_FAN_OUT_BY_KEY;
-    bool is_here = c->policy == COMMAND_LOCAL || c->policy == COMMAND_LOCKER;
+    bool is_here = c->policy == COMMAND_LOCAL || c->policy == COMMAND_LOCKER ||
+                   c->policy == COMMAND_CHANGE_FEED;
     bool is_shard = !is_here && c->policy != COMMAND_CLUSTER_SCAN;
     bool is_merged = c->policy == COMMAND_FAN_OUT_BY_KEY || c->policy == COMMAND_ALL_GROUPS;
     bool reads = (c->flags & COMMAND_READ) != 0;
@@ -619,6 +621,7 @@ static void check_policy(const struct command *c)
                c->merge == COMMAND_MERGE_WALK || c->merge == COMMAND_MERGE_EACH);
         break;
     case COMMAND_LOCKER:
+    case COMMAND_CHANGE_FEED:
         ensure((c->flags & COMMAND_NO_MULTI) != 0 && (c->flags & COMMAND_NO_SCRIPT) != 0);
         break;
     case COMMAND_BY_CURSOR:

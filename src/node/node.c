@@ -39,7 +39,7 @@ void node_move(struct node *node, enum node_state to)
 static uint64_t memory_below_router(const struct node *node)
 {
     uint64_t held = log_pending_bytes(&node->log) + peers_message_memory(node->peers) +
-                    locker_memory(node->locker);
+                    locker_memory(node->locker) + change_feed_memory(node->change_feed);
     group_set_each(g, &node->held) {
         held += shard_memory(node->groups[g].shard);
     }
@@ -89,6 +89,7 @@ static void turn(void *owner)
     cuts_flush(node->cuts, disk_is_full(&node->disk));
     node_limit_flush(node);
     node_topology_flush(node);
+    change_feed_flush(node->change_feed);
     front_resume(&node->front);
     node_waits_flush(node);
     node_eviction_flush(node);
@@ -506,6 +507,7 @@ static enum status start_server(struct node *node, struct error *error)
         .catalog = node->catalog,
         .waits = node->waits,
         .locker = node->locker,
+        .change_feed = node->change_feed,
         .hash_seed = get_u64_le(node->cluster.identity.node),
         .acl = node_users_options(node),
         .cluster = node_server_cluster(node),
@@ -678,6 +680,7 @@ void node_destroy(struct node *node)
     txn_destroy(node->txn);
     combiner_destroy(node->combiner);
     locker_destroy(node->locker);
+    change_feed_destroy(node->change_feed);
     if (node->server.env != NULL) {
         buf_deinit(&node->users_marker.copy);
         server_deinit(&node->server);

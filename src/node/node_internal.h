@@ -12,6 +12,7 @@
 #include "evict/census_channel.h"
 #include "evict/disk_limit.h"
 #include "front/front.h"
+#include "gateway/changes/change_feed.h"
 #include "gateway/router/router.h"
 #include "gateway/txn/combine/combine.h"
 #include "keyspace/loans.h"
@@ -146,6 +147,7 @@ struct node {
     struct buf filled_name; /* scratch */
     struct locker *locker;
     struct notify *notify;
+    struct change_feed *change_feed;
     struct notify *znode_feed;
     struct slot_table znode_slots;  /* has only group 1, which keeps ZooKeeper's tree for good */
     struct topology *topologies[2]; /* at [is_tls]; NULL without such a port for Cluster clients */

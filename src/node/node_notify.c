@@ -117,6 +117,14 @@ void node_notify_create(struct node *node)
         .owner = node,
     };
     node->notify = notify_create(&options);
+    node->change_feed = change_feed_create(&(struct change_feed_options){
+        .env = node->env,
+        .router = node->router,
+        .txn = node->txn,
+        .notify = node->notify,
+        .acl = &node->server.acl,
+        .hash_seed = options.hash_seed,
+    });
 
     slot_table_init(&node->znode_slots, 1);
     node->znode_slots.group_max = 1;

@@ -55,6 +55,7 @@ static void close_all(struct node *node)
     catalog_stop(node->catalog);
     pubsub_stop(node->pubsub);
     locker_stop(node->locker);
+    change_feed_stop(node->change_feed);
     waits_stop(node->waits);
     notify_stop(node->notify);
     notify_stop(node->znode_feed);

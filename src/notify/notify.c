@@ -87,8 +87,8 @@ static void drain(struct notify *n)
     bool has_flushed = false;
     for (struct key_change c; n->steps < NOTIFY_TURN_STEPS && change_take(&rest, &c);) {
         n->steps += CHANGE_STEPS + c.key.size;
+        n->steps += n->reader != NULL ? n->reader->changed(n->reader, &c) : 0;
         if (n->options.is_for_znodes) {
-            n->steps += n->reader != NULL ? n->reader->changed(n->reader, &c) : 0;
             continue;
         }
         announce(n, &c);
@@ -144,7 +144,6 @@ bool notify_is_ready(const struct notify *n)
 
 void notify_read(struct notify *n, struct notify_reader *reader)
 {
-    ensure(n->options.is_for_znodes);
     n->reader = reader;
 }
 

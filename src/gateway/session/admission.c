@@ -264,6 +264,7 @@ static void apply_changed_rights(struct session *session)
         session_close(session);
     } else {
         session_check_blocked_rights(session);
+        session_interrupt_changes(session, NULL); /* FEED-6 */
     }
 }
 

@@ -346,6 +346,9 @@ static bool start(struct session_request *r, const struct txn_command *c)
         if (!run_locker(r, c)) {
             return false;
         }
+    } else if (c->command->policy == COMMAND_CHANGE_FEED) {
+        apply_client_modes(r);
+        session_read_changes(r, c);
     } else if (c->command->policy != COMMAND_LOCAL) {
         submit(r, c);
     } else if (!run_local(r, c)) {
@@ -429,6 +432,7 @@ static bool needs_place(const struct session *session, const struct command *com
         return true; /* An earlier FCALL finds its function only when it runs. */
     }
     return is_of_pubsub(session, command) || session_is_blocking_pop(command) ||
+           command->policy == COMMAND_CHANGE_FEED ||
            ((command->flags & COMMAND_NO_AUTH) != 0 &&
             !bytes_equal_text(buf_bytes(&session->client.user->rights), RIGHTS_ALL));
 }

@@ -124,6 +124,12 @@ void session_lock(struct session_request *r,
                   const struct txn_command *c);
 bool session_is_release(const struct session_request *r);
 
+/* changes.c */
+/* Starts a CHANGE_FEED command. All earlier commands must be answered. */
+void session_read_changes(struct session_request *r, const struct txn_command *c);
+/* Works like session_interrupt, and does nothing unless the session reads changes. */
+void session_interrupt_changes(struct session *session, const char *error);
+
 /* blocking.c */
 static inline struct txn_command session_blocked_command(const struct session *session)
 {

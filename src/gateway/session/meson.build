@@ -4,6 +4,7 @@ session_lib = static_library(
         'admission.c',
         'audit.c',
         'blocking.c',
+        'changes.c',
         'check.c',
         'clients.c',
         'cluster_mode.c',
@@ -40,10 +41,10 @@ session_lib = static_library(
         'watch_list.c',
     ),
     include_directories: root_inc,
-    dependencies: [txn_dep, catalog_dep, locker_dep, wait_dep, doctor_dep],
+    dependencies: [changes_dep, catalog_dep, locker_dep, wait_dep, doctor_dep],
 )
 session_dep = declare_dependency(
     link_with: session_lib,
     include_directories: root_inc,
-    dependencies: [txn_dep, catalog_dep, locker_dep, wait_dep, doctor_dep],
+    dependencies: [changes_dep, catalog_dep, locker_dep, wait_dep, doctor_dep],
 )

@@ -44,11 +44,12 @@ struct server_cluster {
 
 struct server_options {
     uint64_t hash_seed;
-    uint64_t buffer_memory;  /* in bytes; 0 selects LIMIT_BUFFER_MEMORY_BYTES */
-    struct txn_manager *txn; /* borrowed */
-    struct catalog *catalog; /* borrowed; needed from LEVEL_SCRIPTS on */
-    struct waits *waits;     /* borrowed; needed from LEVEL_WAITS on */
-    struct locker *locker;   /* borrowed; needed from LEVEL_LOCKS on */
+    uint64_t buffer_memory;          /* in bytes; 0 selects LIMIT_BUFFER_MEMORY_BYTES */
+    struct txn_manager *txn;         /* borrowed */
+    struct catalog *catalog;         /* borrowed; needed from LEVEL_SCRIPTS on */
+    struct waits *waits;             /* borrowed; needed from LEVEL_WAITS on */
+    struct locker *locker;           /* borrowed; needed from LEVEL_LOCKS on */
+    struct change_feed *change_feed; /* borrowed; needed from LEVEL_HISTORY on */
     struct acl_options acl;
     struct server_cluster cluster;
 };

@@ -46,6 +46,11 @@ static const struct {
     [AWAIT_LOCK] = {interrupt_lock, .is_shown = true, .has_request = true, .blocks = true},
     [AWAIT_RELAY] = {.has_request = true},
     [AWAIT_READ] = {.has_request = true},
+    [AWAIT_HISTORY] = {session_interrupt_changes, .has_request = true},
+    [AWAIT_CHANGE] = {session_interrupt_changes,
+                      .is_shown = true,
+                      .has_request = true,
+                      .blocks = true},
     [AWAIT_KEY] = {session_block_interrupt,
                    time_out_pop,
                    .is_shown = true,
@@ -70,6 +75,7 @@ void session_wait_check(const struct session *session)
            (&w->request->link == session->requests.prev && !w->request->is_done));
     ensure(session_is_queued(session) == (w->cause == AWAIT_TURN || w->cause == AWAIT_WORK_QUEUE));
     ensure((session->block != NULL) == (w->cause == AWAIT_KEY || w->cause == AWAIT_READ));
+    ensure((w->reader != NULL) == (w->cause == AWAIT_HISTORY || w->cause == AWAIT_CHANGE));
     ensure(w->cause != AWAIT_NOTHING || (w->memory == 0 && w->args == NULL));
     ensure(w->cause != AWAIT_WATCH || session->multi.watches_pending > 0);
     ensure(w->cause != AWAIT_CLUSTER ||

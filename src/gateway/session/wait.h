@@ -26,13 +26,15 @@ enum await {
     AWAIT_PASSWORD,   /* scrypt */
     AWAIT_FRONT,      /* what only the front of a foreign session knows */
     /* The last command has started, and the next must not overtake it. */
-    AWAIT_EXEC,   /* a transaction whose LOCAL commands may change the session (SERVER-14) */
-    AWAIT_SLEEP,  /* DEBUG SLEEP, or a CONFIG SET that loads certificates */
-    AWAIT_RELAY,  /* the other nodes' part of a command such as CLIENT KILL */
-    AWAIT_LOCKER, /* a command about named locks that takes several steps */
-    AWAIT_LOCK,   /* the same with WAIT */
-    AWAIT_READ,   /* the first run of a blocking read of streams, which may turn into the next */
-    AWAIT_KEY,    /* a blocking pop or read */
+    AWAIT_EXEC,    /* a transaction whose LOCAL commands may change the session (SERVER-14) */
+    AWAIT_SLEEP,   /* DEBUG SLEEP, or a CONFIG SET that loads certificates */
+    AWAIT_RELAY,   /* the other nodes' part of a command such as CLIENT KILL */
+    AWAIT_LOCKER,  /* a command about named locks that takes several steps */
+    AWAIT_LOCK,    /* the same with WAIT */
+    AWAIT_READ,    /* the first run of a blocking read of streams, which may turn into the next */
+    AWAIT_KEY,     /* a blocking pop or read */
+    AWAIT_HISTORY, /* the change feed */
+    AWAIT_CHANGE,  /* the same with BLOCK */
     AWAIT_COUNT,
 };
 
@@ -43,7 +45,8 @@ struct session_wait {
     /* An owned copy of that request's arguments; NULL unless the session is or may get blocked. */
     struct bytes *args;
     size_t arg_count;
-    size_t memory;    /* what the wait is charged for, in bytes; 0 without a wait */
+    struct feed_reader *reader; /* not NULL exactly during AWAIT_HISTORY and AWAIT_CHANGE */
+    size_t memory;              /* what the wait is charged for, in bytes; 0 without a wait */
     struct list link; /* in server.deferred (TURN) or server.ticketed (BACKLOG), else in none */
     struct env_timer timer; /* It is never active after the wait that has started it. */
 };

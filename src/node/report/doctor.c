@@ -87,7 +87,8 @@ static void note_command(void *ctx, const struct command_stat *stat)
         return;
     }
     h->figures[is_write ? HEALTH_WRITES : HEALTH_READS] += stat->time.count;
-    if ((flags & COMMAND_BLOCKING) != 0 || stat->command->policy == COMMAND_LOCKER) {
+    if ((flags & COMMAND_BLOCKING) != 0 || stat->command->policy == COMMAND_LOCKER ||
+        stat->command->policy == COMMAND_CHANGE_FEED) {
         return;
     }
     uint64_t *buckets = is_write ? h->write_latency : h->read_latency;

@@ -1,0 +1,18 @@
+/* This is all that a client carries from one read to the next, and its form as a text. */
+#ifndef GATEWAY_CHANGES_POSITION_H
+#define GATEWAY_CHANGES_POSITION_H
+
+#include "format/history_message.h"
+
+struct feed_position {
+    struct history_position at;
+    struct history_position target; /* a cut that lies ahead (FEED-4), or without groups */
+    bool is_whole;                  /* The reply that brought this position has said so. */
+};
+
+void feed_position_append(struct buf *out, const struct feed_position *p);
+/* The caller frees the position, also after a failure. */
+MUST_CHECK bool feed_position_read(struct bytes text, struct feed_position *out);
+void feed_position_deinit(struct feed_position *p);
+
+#endif
