@@ -3,8 +3,9 @@
 from collections.abc import Callable, Sequence
 from typing import Optional, Union
 
+from .changes import COUNT, Changes, text_of
 from .locks import TTL_SECONDS, Lock
-from .nodes import TIMEOUT_SECONDS, nodes_at
+from .nodes import TIMEOUT_SECONDS, checked, nodes_at
 
 
 class Client:
@@ -28,3 +29,20 @@ class Client:
         return Lock(
             lambda: self._nodes, name, ttl=ttl, blocking=blocking, timeout=timeout, on_lost=on_lost
         )
+
+    def position(self) -> str:
+        """Returns the position behind which all later changes lie."""
+        return text_of(checked(self._nodes.insist(["CHANGES.POSITION"])))
+
+    def changes(
+        self,
+        position: str,
+        *,
+        prefix: Union[str, bytes] = "",
+        all_databases: bool = False,
+        whole: bool = False,
+        count: int = COUNT,
+    ) -> Changes:
+        """Returns the changes behind the position. With `whole`, no batch ends in a transaction."""
+        options = ["PREFIX", prefix, "COUNT", count, *(["ALLDB"] if all_databases else [])]
+        return Changes(self._nodes, position, options, whole)

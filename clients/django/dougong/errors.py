@@ -23,3 +23,7 @@ class LockLost(DougongError):
 
 class Fenced(LockLost):
     """A block was refused and has changed nothing, because another has taken over."""
+
+
+class PositionGone(DougongError):
+    """The history lacks the changes behind a position. Take a new one, and copy the keys again."""

@@ -162,6 +162,9 @@ class Nodes:
     def pass_over(self, failed: int) -> None:
         self._current = (failed + 1) % len(self.urls)
 
+    def move_on(self) -> None:
+        self.pass_over(self._current)
+
     def send(
         self,
         commands: Sequence[Command],
