@@ -109,7 +109,7 @@ static bool take_field(struct catalog_routine *routine,
     if (!ask_field(routine, COMMAND_ID_HGET, kind, attempt, (struct bytes){0})) {
         return false;
     }
-    if (routine->call.value.type != RESP_TYPE_BULK) {
+    if (resp_value_is_null(&routine->call.value)) {
         return true;
     }
     struct blob *stored = blob_copy(routine->call.value.text);
