@@ -183,3 +183,22 @@ groups:
         annotations:
           summary: "The last good backup of {{ $labels.job }} is over 26 hours old."
           description: Check the job that runs `dougong backup`.
+
+      # A replica may lag, so the youngest age counts in these two.
+      - alert: DougongDeltaOld
+        expr: |
+          min by (job) (dougong_delta_age_seconds and dougong_delta_interval_seconds > 0)
+            > clamp_min(10 * max by (job) (dougong_delta_interval_seconds), 300)
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The last delta of {{ $labels.job }} is over 5 minutes and ten intervals old."
+          description: Read the log of `dougong backup --follow`.
+
+      - alert: DougongStandbyBehind
+        expr: min by (job) (dougong_standby_age_seconds and dougong_standby == 1) > 300
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The data of the standby {{ $labels.job }} is over 5 minutes old."
+          description: Check that new files arrive, and read the log of `dougong restore --follow`.

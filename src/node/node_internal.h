@@ -79,6 +79,8 @@ struct birth_wait {
 
 struct last_backup {
     uint64_t wall_ms;
+    uint64_t every_ms; /* Only a delta has this and the next. */
+    uint64_t due_us;   /* of the next look */
     bool is_known;
     bool is_fetching; /* A worker reads its row. */
 };
@@ -113,6 +115,7 @@ struct node {
     struct snapshots *snapshots; /* NULL: the store is volatile */
     struct cuts *cuts;
     struct last_backup last_backup;
+    struct last_backup last_delta;
     struct disk disk;
     struct disk_limit disk_limit;
     uint64_t disk_limit_looks; /* disk.watch.looks when writes last got a budget */
@@ -262,6 +265,15 @@ void node_write_metrics(struct node *node, int resp, struct buf *reply);
 /* Gets when the last good backup ended, or 0 for never. Returns false if this node cannot tell. */
 bool node_last_backup(struct node *node, uint64_t *out_wall_ms);
 void node_last_backup_flush(struct node *node);
+
+struct delta_ages {
+    uint64_t every_ms; /* 0 unless this node knows that deltas are expected */
+    uint64_t delta_ms;
+    uint64_t standby_ms;
+    bool is_standby;
+};
+
+struct delta_ages node_delta_ages(struct node *node);
 
 /* node_eviction.c */
 void node_eviction_flush(struct node *node);

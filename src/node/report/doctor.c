@@ -197,6 +197,15 @@ static void note_blocking(const struct node *node, uint64_t *figures)
     figures[HEALTH_AWAITS_RESTORE] = bytes_equal_text(node_loading(node), LOAD_ID_AWAITED);
 }
 
+static void note_deltas(struct node *node, uint64_t *figures)
+{
+    struct delta_ages ages = node_delta_ages(node);
+    figures[HEALTH_DELTA_EVERY_MS] = ages.every_ms;
+    figures[HEALTH_DELTA_AGE_MS] = ages.delta_ms;
+    figures[HEALTH_IS_STANDBY] = ages.is_standby;
+    figures[HEALTH_STANDBY_AGE_MS] = ages.standby_ms;
+}
+
 static void list_peers(const struct cluster *c, struct buf *out)
 {
     for (uint32_t n = 1; n <= c->map->node_count; n++) {
@@ -268,6 +277,7 @@ void node_report_health(void *owner, struct buf *out)
     note_zookeeper(node, h.figures);
     note_lockout(node, &h);
     note_blocking(node, h.figures);
+    note_deltas(node, h.figures);
     note_hot_key(node, &h);
     list_peers(c, &peers);
     list_replicas(node, &replicas);

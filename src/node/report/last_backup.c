@@ -1,13 +1,30 @@
 /*
- * The time of the last backup is a key of the metadata group. A report cannot wait, so it has the
- * time that this node's replica showed when the row was last in the cache.
+ * The times of the last backup and of the last delta are keys of the metadata group. A report
+ * cannot wait, so it has what this node's replica showed when the row was last in the cache.
  */
 #include "format/cut_message.h"
 #include "node/node_internal.h"
 
-static void look(struct node *node)
+/* An old look at the last delta would raise a false alarm, so it is repeated unasked. */
+#define DELTA_LOOK_US (5 * SECOND_US)
+
+/* Takes a number and the blank behind it. One that is missing is 0. */
+static uint64_t take_number(struct bytes *text)
 {
-    struct last_backup *b = &node->last_backup;
+    size_t size = 0;
+    int64_t number = 0;
+    while (size < text->size && text->data[size] != ' ') {
+        size++;
+    }
+    if (size == 0 || !bytes_to_i64(bytes_of(text->data, size), &number)) {
+        return 0;
+    }
+    *text = bytes_from(*text, MIN(size + 1, text->size));
+    return (uint64_t)number;
+}
+
+static void look(struct node *node, struct last_backup *b, const char *key)
+{
     struct shard *metadata = node->groups[NODE_GROUP_METADATA].shard;
     if (metadata == NULL || !node->cluster.has_started_groups ||
         node->cluster.state != NODE_STATE_RUNNING) {
@@ -15,12 +32,12 @@ static void look(struct node *node)
         return;
     }
     struct buf text = buf_empty(LIMIT_VALUE_BYTES);
-    enum status s = shard_peek(metadata, 0, bytes_of_text(LAST_BACKUP_KEY), &text);
-    b->is_fetching = s == STATUS_NOT_CACHED;
+    b->is_fetching = shard_peek(metadata, 0, bytes_of_text(key), &text) == STATUS_NOT_CACHED;
     if (!b->is_fetching) {
-        int64_t wall_ms = 0;
-        b->wall_ms =
-            s == STATUS_OK && bytes_to_i64(buf_bytes(&text), &wall_ms) ? (uint64_t)wall_ms : 0;
+        struct bytes rest = buf_bytes(&text);
+        b->wall_ms = take_number(&rest);
+        b->every_ms = take_number(&rest);
+        b->due_us = env_now_us(node->env) + DELTA_LOOK_US;
         b->is_known = true;
     }
     buf_deinit(&text);
@@ -28,15 +45,39 @@ static void look(struct node *node)
 
 bool node_last_backup(struct node *node, uint64_t *out_wall_ms)
 {
-    look(node);
+    look(node, &node->last_backup, LAST_BACKUP_KEY);
     *out_wall_ms = node->last_backup.wall_ms;
     return node->last_backup.is_known;
+}
+
+/* A time from when the clocks were ahead must not look fresh until they get there. */
+static uint64_t age_ms(const struct node *node, uint64_t time_ms)
+{
+    uint64_t now_ms = env_time_ms(node->env);
+    return MAX(now_ms, time_ms) - MIN(now_ms, time_ms);
+}
+
+struct delta_ages node_delta_ages(struct node *node)
+{
+    struct delta_ages ages = {0};
+    uint64_t moment_ms = 0;
+    look(node, &node->last_delta, LAST_DELTA_KEY);
+    ages.every_ms = node->last_delta.every_ms;
+    ages.delta_ms = ages.every_ms > 0 ? age_ms(node, node->last_delta.wall_ms) : 0;
+    ages.is_standby = node_standby(node, &moment_ms);
+    ages.standby_ms = ages.is_standby ? age_ms(node, moment_ms) : 0;
+    return ages;
 }
 
 /* A busy cache may have dropped the row again by the time of the next report. */
 void node_last_backup_flush(struct node *node)
 {
+    struct last_backup *delta = &node->last_delta;
     if (node->last_backup.is_fetching) {
-        look(node);
+        look(node, &node->last_backup, LAST_BACKUP_KEY);
+    }
+    if (delta->is_fetching ||
+        (node->maxmemory.history.time_ms > 0 && env_now_us(node->env) >= delta->due_us)) {
+        look(node, delta, LAST_DELTA_KEY);
     }
 }

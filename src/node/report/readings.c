@@ -71,6 +71,7 @@ void readings_of_memory(struct readings *r)
 
 void readings_of_disk(struct readings *r)
 {
+    r->ages = node_delta_ages(r->node);
     r->pages = disk_page_counts(&r->node->disk);
     if (r->node->snapshots != NULL) {
         r->snapshots = *snapshots_stats(r->node->snapshots);

@@ -32,6 +32,7 @@ struct readings {
     struct shard_page_counts pages;
     struct snapshots_stats snapshots;
     uint64_t spool_bytes;
+    struct delta_ages ages;
     uint64_t rates[RATE_COUNT];
     struct {
         uint32_t all;

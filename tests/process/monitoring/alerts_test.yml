@@ -295,6 +295,52 @@ tests:
         exp_samples:
           - {labels: '{job="dougong-bad",alertname="DougongBackupOld"}', value: 1}
 
+  - name: DeltaOld
+    interval: 1m
+    input_series:
+      - series: dougong_delta_age_seconds{job="dougong-good",instance="1"}
+        values: 600x5
+      - series: dougong_delta_interval_seconds{job="dougong-good",instance="1"}
+        values: 60x5
+      - series: dougong_delta_age_seconds{job="dougong-good",instance="2"}
+        values: 900x5
+      - series: dougong_delta_interval_seconds{job="dougong-good",instance="2"}
+        values: 60x5
+      - series: dougong_delta_age_seconds{job="dougong-bad",instance="1"}
+        values: 301x5
+      - series: dougong_delta_interval_seconds{job="dougong-bad",instance="1"}
+        values: 10x5
+      - series: dougong_delta_age_seconds{job="dougong-bad",instance="2"}
+        values: 0x5
+      - series: dougong_delta_interval_seconds{job="dougong-bad",instance="2"}
+        values: 0x5
+    promql_expr_test:
+      - expr: count by (job, alertname) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{job="dougong-bad",alertname="DougongDeltaOld"}', value: 1}
+
+  - name: StandbyBehind
+    interval: 1m
+    input_series:
+      - series: dougong_standby_age_seconds{job="dougong-good",instance="1"}
+        values: 300x5
+      - series: dougong_standby{job="dougong-good",instance="1"}
+        values: 1x5
+      - series: dougong_standby_age_seconds{job="dougong-bad",instance="1"}
+        values: 301x5
+      - series: dougong_standby{job="dougong-bad",instance="1"}
+        values: 1x5
+      - series: dougong_standby_age_seconds{job="dougong-bad",instance="2"}
+        values: 0x5
+      - series: dougong_standby{job="dougong-bad",instance="2"}
+        values: 0x5
+    promql_expr_test:
+      - expr: count by (job, alertname) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{job="dougong-bad",alertname="DougongStandbyBehind"}', value: 1}
+
   - name: a dead node, beside a restart and a foreign job
     interval: 1m
     input_series:
