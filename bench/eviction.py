@@ -54,7 +54,9 @@ class Connection:
     def read(self) -> Any:
         line = self.replies.readline()
         if line[:1] == b"$":
-            return self.replies.read(int(line[1:]) + 2) if line != b"$-1\r\n" else None
+            return self.replies.read(int(line[1:]) + 2)[:-2] if line != b"$-1\r\n" else None
+        if line[:1] == b"*":
+            return [self.read() for _ in range(int(line[1:]))]
         if line[:1] not in (b"+", b":"):
             raise RuntimeError(f"a command got {line!r}")
         return int(line[1:]) if line[:1] == b":" else line
