@@ -493,9 +493,9 @@ static void take_backups(void *ctx)
     struct story *s = ctx;
     enum status status = STATUS_IO;
     while (!tool_must_end(&s->tool) && (!s->is_over || status != STATUS_OK)) {
-        struct backup_file file = {0};
+        struct saved_file file = {0};
         backup_memory_init(&file.memory, "backup");
-        status = backup_file_take(&file, &s->tool);
+        status = saved_file_take(&file, &s->tool);
         backup_memory_deinit(&file.memory);
         tool_hang_up(&s->tool);
         tool_sleep(&s->tool, SECOND_US);

@@ -229,12 +229,12 @@ static void judge_rivals(struct cuts_story *s,
     }
 }
 
-static void judge_partial(struct cuts_story *s, struct backup_file *file, struct moment moment)
+static void judge_partial(struct cuts_story *s, struct saved_file *file, struct moment moment)
 {
     struct image image;
     struct backup_reader *reader = NULL;
     image_init(&image);
-    if (backup_file_read(file, &s->saver.tool, &image) &&
+    if (saved_file_read(file, &s->saver.tool, &image) &&
         backup_reader_open(&file->memory.source, file->secret, &reader, NULL) == STATUS_OK) {
         judge_rivals(s, backup_reader_manifest(reader), &image, "");
         judge_rivals(s, backup_reader_manifest(reader), &image, "h");
@@ -259,10 +259,10 @@ static void run_saver(void *ctx)
     struct world *w = c->tool.world;
     bool is_any_left = (c->story->lost | 1u) != (2u << group_count(c->story)) - 1;
     for (unsigned i = 0; i < PARTIAL_BACKUPS && !tool_must_end(&c->tool); i++) {
-        struct backup_file file = {.may_be_partial = true};
+        struct saved_file file = {.may_be_partial = true};
         struct moment moment = {w->now_us, UINT64_MAX};
         backup_memory_init(&file.memory, "partial");
-        if (backup_file_take(&file, &c->tool) == STATUS_OK) {
+        if (saved_file_take(&file, &c->tool) == STATUS_OK) {
             judge_partial(c->story, &file, moment);
         } else if (is_any_left) {
             world_fail(w, "a partial backup fails: %s", c->tool.link.error.text);

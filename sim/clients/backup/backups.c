@@ -30,7 +30,7 @@ static void fill_randomly(struct prng *p, uint8_t *bytes, size_t size)
     }
 }
 
-enum status backup_file_take(struct backup_file *file, struct tool *t)
+enum status saved_file_take(struct saved_file *file, struct tool *t)
 {
     struct backup_writer_config config = {
         .sink = &file->memory.sink,
@@ -70,12 +70,12 @@ enum status backup_file_take(struct backup_file *file, struct tool *t)
     return status;
 }
 
-struct backup_chain *backup_file_open(struct backup_file *file, struct tool *t)
+struct backup_chain *saved_file_open(struct saved_file *file, struct tool *t)
 {
     struct backup_source *sources[BACKUPS_MAX];
     struct backup_chain *chain = NULL;
     size_t count = 0;
-    for (struct backup_file *f = file; f != NULL; f = f->base) {
+    for (struct saved_file *f = file; f != NULL; f = f->base) {
         sources[count++] = &f->memory.source;
     }
     if (backup_chain_open(sources, count, file->secret, &chain, &t->link.error) != STATUS_OK) {
@@ -84,9 +84,9 @@ struct backup_chain *backup_file_open(struct backup_file *file, struct tool *t)
     return chain;
 }
 
-bool backup_file_read(struct backup_file *file, struct tool *t, struct image *out_image)
+bool saved_file_read(struct saved_file *file, struct tool *t, struct image *out_image)
 {
-    struct backup_chain *chain = backup_file_open(file, t);
+    struct backup_chain *chain = saved_file_open(file, t);
     if (chain != NULL && image_read(out_image, chain, &t->link.error) != STATUS_OK) {
         world_fail(t->world, "a backup cannot be read: %s", t->link.error.text);
     }
@@ -211,7 +211,7 @@ static void judge_keys(struct workload *w, struct image *m, const struct start *
 }
 
 static void judge(struct backups *b,
-                  struct backup_file *file,
+                  struct saved_file *file,
                   struct image *m,
                   const struct start *s)
 {
@@ -249,10 +249,10 @@ static void on_sent(struct tool *t, const struct bytes *args, size_t arg_count)
     }
 }
 
-static void pick_file(struct backups *b, struct backup_file *file)
+static void pick_file(struct backups *b, struct saved_file *file)
 {
     struct prng *p = &b->tool.prng;
-    *file = (struct backup_file){
+    *file = (struct saved_file){
         .secret = bytes_of_text(prng_chance(p, 200) ? "the simulator's secret" : "")};
     backup_memory_init(&file->memory, "backup");
     if (b->count > 0 && prng_chance(p, 700)) {
@@ -263,13 +263,13 @@ static void pick_file(struct backups *b, struct backup_file *file)
 
 static bool take_one(struct backups *b, bool is_quiet)
 {
-    struct backup_file *file = &b->files[b->count];
+    struct saved_file *file = &b->files[b->count];
     struct start start = note_start(b);
     struct tool *t = &b->tool;
     struct image image;
     pick_file(b, file);
     b->cuts = 0;
-    enum status s = backup_file_take(file, t);
+    enum status s = saved_file_take(file, t);
     if (s != STATUS_OK) {
         if (is_quiet || (s != STATUS_IO && s != STATUS_BUSY && s != STATUS_NOT_FOUND)) {
             world_fail(t->world, "a backup fails: %s", t->link.error.text);
@@ -279,7 +279,7 @@ static bool take_one(struct backups *b, bool is_quiet)
     }
     b->count++;
     image_init(&image);
-    if (backup_file_read(file, t, &image)) {
+    if (saved_file_read(file, t, &image)) {
         judge(b, file, &image, &start);
         if (is_quiet) {
             backup_compare(&image, t, DATABASE_MARKS);

@@ -11,9 +11,9 @@
 
 #define BACKUPS_MAX 24u
 
-struct backup_file {
+struct saved_file {
     struct backup_memory memory;
-    struct backup_file *base; /* NULL for a full backup */
+    struct saved_file *base; /* NULL for a full backup */
     struct bytes secret;
     bool may_be_partial;
     unsigned steps;  /* of the relay */
@@ -22,7 +22,7 @@ struct backup_file {
 
 struct backups {
     struct relay relay;
-    struct backup_file files[BACKUPS_MAX]; /* the whole ones */
+    struct saved_file files[BACKUPS_MAX]; /* the whole ones */
     unsigned count;
     uint64_t version_max; /* In the end, no version or token of the cluster is higher. */
     bool has_recovered;   /* One has succeeded that began after healing. */
@@ -51,11 +51,11 @@ bool backups_are_idle(const struct backups *b);
 
 /* The rest runs on a tool's fiber, and fails the run if something is wrong. */
 /* Fills a file whose base and secret are set. */
-MUST_CHECK enum status backup_file_take(struct backup_file *file, struct tool *t);
+MUST_CHECK enum status saved_file_take(struct saved_file *file, struct tool *t);
 /* Opens a file with its bases. Returns NULL after a failure. */
-struct backup_chain *backup_file_open(struct backup_file *file, struct tool *t);
+struct backup_chain *saved_file_open(struct saved_file *file, struct tool *t);
 /* Fills an empty image. Returns false after a failure. */
-bool backup_file_read(struct backup_file *file, struct tool *t, struct image *out_image);
+bool saved_file_read(struct saved_file *file, struct tool *t, struct image *out_image);
 /* Returns the time of the first machine's clock, which must not have jumped. */
 uint64_t backup_wall_ms(const struct tool *t);
 /* Reads all keys of a quiet cluster as a client, except for one database. */

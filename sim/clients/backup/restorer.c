@@ -225,7 +225,7 @@ static enum status restore_once(struct restorer *r, const struct restore_options
 {
     struct tool *t = &r->tool;
     struct restore_result result = {0};
-    struct backup_chain *chain = backup_file_open(r->file, t);
+    struct backup_chain *chain = saved_file_open(r->file, t);
     bool was_closed = r->phase == RESTORER_CLOSED;
     tool_begin_process(t, CALLS, STRUCK_PER_MILLE);
     enum status s = chain != NULL ? backup_restore(&t->link, chain, options, &result) : STATUS_IO;
@@ -250,7 +250,7 @@ static void run(void *ctx)
     if (prng_chance(&t->prng, 300)) {
         rehearse(r);
     }
-    if (backup_file_read(r->file, t, &r->image)) {
+    if (saved_file_read(r->file, t, &r->image)) {
         tool_start(&r->outsider, run_outsider, r);
     }
     while (r->phase != RESTORER_OPEN && !tool_must_end(t)) {
@@ -290,14 +290,14 @@ static void expect_higher(struct restorer *r, const char *what, uint64_t number)
 static void compare_new_backup(struct restorer *r)
 {
     struct tool *t = &r->tool;
-    struct backup_file file = {0};
+    struct saved_file file = {0};
     struct image image;
     backup_memory_init(&file.memory, "new backup");
     image_init(&image);
     image.now_ms = r->image.now_ms;
-    if (backup_file_take(&file, t) != STATUS_OK) {
+    if (saved_file_take(&file, t) != STATUS_OK) {
         world_fail(t->world, "a backup of the new cluster fails: %s", t->link.error.text);
-    } else if (backup_file_read(&file, t, &image) &&
+    } else if (saved_file_read(&file, t, &image) &&
                !image_is_equal(&r->image, &image, OUTSIDER_DATABASE, &t->link.error)) {
         world_fail(t->world, "a restore has changed %s", t->link.error.text);
     }

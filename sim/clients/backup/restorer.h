@@ -32,7 +32,7 @@ struct restorer {
     unsigned loads;  /* counts the changes to RESTORER_CLOSED */
     unsigned aborts; /* that were not answered with OK, and so may still take effect */
     const struct backups *old;
-    struct backup_file *file;
+    struct saved_file *file;
     struct image image;
     struct tool tool;
     struct tool outsider;
