@@ -104,7 +104,8 @@ static bool are_streams_idle(const struct run *r)
 
 static bool are_backups_idle(const struct run *r)
 {
-    return backups_are_idle(&r->backups) && restorer_is_idle(&r->restorer);
+    return backups_are_idle(&r->backups) && restorer_is_idle(&r->restorer) &&
+           archiver_is_idle(r->archiver) && replayer_is_idle(r->replayer);
 }
 
 static bool are_znodes_at_rest(const struct run *r)
@@ -727,6 +728,11 @@ static void start_trouble(struct run *r)
     }
 }
 
+void run_await_backups(struct run *r)
+{
+    expect(r, are_backups_idle, 2 * OPERATIONS_PATIENCE_US, "the last backup does not end");
+}
+
 void run_phases(struct run *r)
 {
     form(r);
@@ -736,9 +742,7 @@ void run_phases(struct run *r)
     } else {
         start_trouble(r);
     }
-    if (r->plan.kind == PLAN_BACKUPS) {
-        backups_start(&r->backups);
-    }
+    run_start_backups(r);
     work(r);
     goal_pursue(r);
     heal(r);
@@ -750,10 +754,8 @@ void run_phases(struct run *r)
     compare(r, false);
     if (r->plan.kind == PLAN_FULL) {
         fill_and_free(r);
-    } else if (r->plan.kind == PLAN_BACKUPS) {
-        r->network.lock_seen = NULL; /* The ledger knows only the lock clients' locks. */
-        backups_finish(&r->backups);
-        expect(r, are_backups_idle, 2 * OPERATIONS_PATIENCE_US, "the last backup does not end");
+    } else if (plan_has_backups(&r->plan)) {
+        run_finish_backups(r);
         return; /* It is the new cluster that is restarted. */
     }
     bear_heavy(r);
@@ -769,7 +771,7 @@ void run_phases(struct run *r)
     }
 }
 
-void run_restore_phases(struct run *r, struct backups *old)
+void run_restore_phases(struct run *r, struct run *old)
 {
     form(r);
     if (r->plan.admin.is_on) {
@@ -777,7 +779,7 @@ void run_restore_phases(struct run *r, struct backups *old)
     }
     splitter_start(&r->splitter);
     faults_start(&r->faults);
-    restorer_start(&r->restorer, old, r->plan.is_clock_behind);
+    run_start_restore(r, old);
     (void)run_until_true(r, are_backups_idle, r->plan.faults_us);
     end_faults(r);
     expect(r, are_backups_idle, OPERATIONS_PATIENCE_US, "no restore succeeds after healing");
@@ -788,6 +790,6 @@ void run_restore_phases(struct run *r, struct backups *old)
     compare(r, false);
     restart_all(r);
     compare(r, true);
-    restorer_finish(&r->restorer);
+    run_finish_restore(r);
     expect(r, are_backups_idle, OPERATIONS_PATIENCE_US, "the restored cluster does not answer");
 }

@@ -5,6 +5,7 @@
 #include "sim/checkers/majorities.h"
 #include "sim/clients/backup/restorer.h"
 #include "sim/clients/busy_groups.h"
+#include "sim/clients/deltas/replayer.h"
 #include "sim/clients/deploys.h"
 #include "sim/clients/disk_filler.h"
 #include "sim/clients/dying.h"
@@ -58,6 +59,8 @@ struct run {
     struct subscribers subscribers;
     struct backups backups;
     struct restorer restorer;
+    struct archiver *archiver; /* NULL outside the plan `deltas`, like the next */
+    struct replayer *replayer;
     struct cuts_story cuts;
     struct admin admin;
     struct steps steps;
@@ -74,8 +77,19 @@ struct run {
 
 /* Takes a run from its first boot to its last comparison of replicas. */
 void run_phases(struct run *r);
-/* Does the same for a new cluster, whose only work is to take in one of these backups. */
-void run_restore_phases(struct run *r, struct backups *old);
+/* Does the same for a new cluster, whose only work is to take in the old one's backups. */
+void run_restore_phases(struct run *r, struct run *old);
+/* These drive the tools of the plans `backups` and `deltas` (plans/backups.c). */
+void run_start_backups(struct run *r);
+void run_finish_backups(struct run *r);
+void run_start_restore(struct run *r, struct run *old);
+void run_finish_restore(struct run *r);
+/* Runs until those tools are idle. */
+void run_await_backups(struct run *r);
+/* These take the last deltas, begin their replay, and say what a run contains (plans/deltas.c). */
+void run_deltas_finish(struct run *r);
+void run_deltas_replay(struct run *r, struct run *old);
+void run_deltas_note(const struct run *r, bool out_contains[RUN_CONTENT_COUNT]);
 void run_for(struct run *r, uint64_t us);
 /* Returns a random machine that is not vacant. */
 unsigned run_pick_node(struct run *r);

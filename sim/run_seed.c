@@ -177,6 +177,8 @@ static void run_init(struct run *r)
 
 static void run_deinit(struct run *r)
 {
+    replayer_destroy(r->replayer);
+    archiver_destroy(r->archiver);
     restorer_deinit(&r->restorer);
     backups_deinit(&r->backups);
     splitter_deinit(&r->splitter);
@@ -524,6 +526,7 @@ static struct run_result run_result(const struct run *r)
     result.contains[RUN_EARLY] = tally_is_contained(r->watch.early);
     result.contains[RUN_BACKUPS] = r->backups.has_survived;
     result.contains[RUN_BACKUPS_ACROSS] = r->backups.has_crossed;
+    run_deltas_note(r, result.contains);
     note_evictions(r, result.contains);
     note_znodes(r, result.contains);
     note_copies(r, result.contains);
@@ -557,7 +560,7 @@ static void restore(struct run *old, struct run_result *result)
     run_init(r);
     r->restorer.must_abort = r->goal == RUN_ABORTED;
     r->restorer.must_resume = r->goal == RUN_RESUMED;
-    run_restore_phases(r, &old->backups);
+    run_restore_phases(r, old);
     result->is_failed = r->world.is_failed;
     memcpy(result->failure, r->world.failure, sizeof result->failure);
     result->hash = r->world.trace_hash;
@@ -567,6 +570,7 @@ static void restore(struct run *old, struct run_result *result)
     result->contains[RUN_RESUMED] = r->restorer.has_resumed;
     result->contains[RUN_ABORTED] = r->restorer.has_aborted;
     result->contains[RUN_KEPT_OUT] = r->restorer.has_refused;
+    run_deltas_note(r, result->contains);
     run_deinit(r);
     mem_free(r);
 }
@@ -605,7 +609,7 @@ void run_seed(uint64_t seed,
         clients_check(&r);
     }
     *out_result = run_result(&r);
-    if (r.plan.kind == PLAN_BACKUPS && !r.world.is_failed) {
+    if (plan_has_backups(&r.plan) && !r.world.is_failed) {
         restore(&r, out_result);
     }
     out_result->has_missed_goal = r.goal != GOAL_NONE && !out_result->contains[r.goal];

@@ -10,6 +10,7 @@
 #include "protocol/resp_writer.h"
 
 #define COMMAND_BYTES 128u
+#define SERIAL_STEP ((uint64_t)1 << 20) /* No object has so many pages. */
 
 static struct image *image_of(struct view *v)
 {
@@ -23,10 +24,17 @@ static struct bytes key_of(struct bytes name)
 
 /* ---- the view -------------------------------------------------------------------------------- */
 
+static struct object object_of(const struct omap_item *item)
+{
+    struct object object;
+    enum status status = object_of_row(item->value, &object);
+    ensure(status == STATUS_OK);
+    return object;
+}
+
 static bool is_live(const struct image *m, const struct omap_item *item, struct object *out_object)
 {
-    enum status status = object_of_row(item->value, out_object);
-    ensure(status == STATUS_OK);
+    *out_object = object_of(item);
     return !object_is_expired(out_object, m->now_ms);
 }
 
@@ -44,14 +52,16 @@ static enum status get(struct view *v, struct bytes key, struct object *out_obje
     return STATUS_OK;
 }
 
-/* The serial of an extent is the number of its first page. */
+static struct blob *find_page(const struct image *m, uint64_t number)
+{
+    struct omap_item item;
+    return omap_get(&m->pages, bytes_of(&number, sizeof number), &item) ? item.value : NULL;
+}
+
 static enum status get_page(struct view *v, const struct page_name *name, struct blob **out_page)
 {
-    uint64_t number = name->extent.serial + name->number;
-    struct omap_item item;
-    bool is_there = omap_get(&image_of(v)->pages, bytes_of(&number, sizeof number), &item);
-    ensure(is_there);
-    *out_page = item.value;
+    *out_page = find_page(image_of(v), name->extent.serial + name->number);
+    ensure(*out_page != NULL);
     return STATUS_OK;
 }
 
@@ -80,15 +90,23 @@ void image_deinit(struct image *m)
     omap_deinit(&m->pages);
     libraries_deinit(&m->libraries);
     users_clear(&m->users);
+    blob_unref(m->stored_users);
+    blob_unref(m->stored_libraries);
     buf_deinit(&m->name);
     buf_deinit(&m->replies);
 }
 
 /* ---- reading a chain ------------------------------------------------------------------------- */
 
-static void add_object(struct image *m, struct backup_key key, struct object o)
+static void add_page(struct image *m, uint64_t number, struct blob *page)
 {
-    o.extent.id = (struct extent_id){.origin = 1, .serial = m->pages.count};
+    omap_put(&m->pages, bytes_of(&number, sizeof number), page);
+}
+
+static void add_object(struct image *m, struct backup_key key, struct object o, uint64_t serial)
+{
+    m->page_next = serial;
+    o.extent.id = (struct extent_id){.origin = 1, .serial = serial};
     o.extent.slot = slot_of_key(key.name);
     m->version_min = MIN(m->version_min, o.created_version);
     m->version_min = MIN(m->version_min, o.version);
@@ -96,9 +114,28 @@ static void add_object(struct image *m, struct backup_key key, struct object o)
     omap_put(&m->objects, key_name(&m->name, key.database, key.name), object_row(&o, NULL));
 }
 
+static bool add_patch(struct image *m, const struct backup_record *r)
+{
+    struct omap_item item;
+    if (!omap_get(&m->objects, key_name(&m->name, r->key.database, r->key.name), &item)) {
+        return false;
+    }
+    struct object old = object_of(&item);
+    add_object(m, r->key, r->object, old.extent.id.serial);
+    m->patches++;
+    return object_has_pages(&old) && old.type == r->object.type;
+}
+
+static bool add_users(struct image *m, struct bytes stored)
+{
+    m->stored_users = blob_copy(stored);
+    return users_decode(&m->users, stored);
+}
+
 static bool add_libraries(struct image *m, struct bytes stored)
 {
     struct library library;
+    m->stored_libraries = blob_copy(stored);
     for (struct bytes rest = bytes_of(stored.data + 1, stored.size - 1); rest.size > 0;) {
         if (!library_take(&rest, &library) ||
             !libraries_add(&m->libraries, &library, &m->replies)) {
@@ -110,13 +147,21 @@ static bool add_libraries(struct image *m, struct bytes stored)
 
 static bool add(struct image *m, const struct backup_record *r)
 {
-    uint64_t number = m->pages.count;
     switch ((unsigned)r->kind) {
     case BACKUP_OBJECT:
-        add_object(m, r->key, r->object);
+        m->serial += SERIAL_STEP;
+        add_object(m, r->key, r->object, m->serial);
         return true;
     case BACKUP_PAGE:
-        omap_put(&m->pages, bytes_of(&number, sizeof number), blob_copy(r->bytes));
+        add_page(m, m->page_next++, blob_copy(r->bytes));
+        return true;
+    case BACKUP_PATCH:
+        return add_patch(m, r);
+    case BACKUP_PATCH_PAGE:
+        add_page(m, m->page_next + r->number, blob_copy(r->bytes));
+        return true;
+    case BACKUP_DELETED:
+        omap_remove(&m->objects, key_name(&m->name, r->key.database, r->key.name));
         return true;
     case BACKUP_SCRIPT:
         omap_put(&m->scripts, r->bytes, NULL);
@@ -124,7 +169,7 @@ static bool add(struct image *m, const struct backup_record *r)
     case BACKUP_LIBRARIES:
         return r->bytes.size > 0 && add_libraries(m, r->bytes);
     default:
-        return r->kind == BACKUP_USERS && users_decode(&m->users, r->bytes);
+        return r->kind == BACKUP_USERS && add_users(m, r->bytes);
     }
 }
 
@@ -140,21 +185,87 @@ enum status image_read(struct image *m, struct backup_chain *chain, struct error
     return status == STATUS_NOT_FOUND ? STATUS_OK : status;
 }
 
+/* ---- folding deltas -------------------------------------------------------------------------- */
+
+static void inherit_keys(struct image *m, const struct image *base, uint32_t flushed)
+{
+    m->serial = base->serial;
+    omap_each(item, &base->objects) {
+        if ((flushed >> item.key.data[0] & 1u) == 0) {
+            struct extent extent = object_of(&item).extent;
+            omap_put(&m->objects, item.key, blob_ref(item.value));
+            for (uint64_t n = extent.id.serial; n < extent.id.serial + extent.count; n++) {
+                add_page(m, n, blob_ref(find_page(base, n)));
+            }
+        }
+    }
+}
+
+static void inherit_catalog(struct image *m, const struct image *base)
+{
+    omap_each(item, &base->scripts) {
+        omap_put(&m->scripts, item.key, NULL);
+    }
+    bool is_good =
+        (base->stored_users == NULL || add_users(m, blob_bytes(base->stored_users))) &&
+        (base->stored_libraries == NULL || add_libraries(m, blob_bytes(base->stored_libraries)));
+    ensure(is_good);
+}
+
+static enum status check_pages(const struct image *m, struct error *error)
+{
+    omap_each(item, &m->objects) {
+        struct extent extent = object_of(&item).extent;
+        for (uint32_t n = 0; n < extent.count; n++) {
+            if (find_page(m, extent.id.serial + n) == NULL) {
+                return error_set(error, STATUS_CORRUPT, "a patch lacks the new page %u", n);
+            }
+        }
+    }
+    return STATUS_OK;
+}
+
+enum status image_fold(struct image *m,
+                       const struct image *base,
+                       struct backup_reader *file,
+                       struct error *error)
+{
+    struct backup_record record;
+    inherit_keys(m, base, backup_reader_manifest(file)->flushed);
+    if (!backup_reader_manifest(file)->has_catalog) {
+        inherit_catalog(m, base);
+    }
+    enum status status = backup_reader_next(file, &record, error);
+    for (; status == STATUS_OK; status = backup_reader_next(file, &record, error)) {
+        if (!add(m, &record)) {
+            return error_set(error, STATUS_CORRUPT, "a record of kind %d is bad", (int)record.kind);
+        }
+    }
+    return status == STATUS_NOT_FOUND ? check_pages(m, error) : status;
+}
+
 /* ---- commands -------------------------------------------------------------------------------- */
+
+struct view *image_view(struct image *m, uint8_t database, struct execution *out_execution)
+{
+    *out_execution = (struct execution){.has_pages = true, .work_max = UINT64_MAX};
+    m->database = database;
+    m->view.execution = out_execution;
+    return &m->view;
+}
 
 struct bytes image_run(struct image *m, uint8_t database, struct bytes commands)
 {
-    struct execution execution = {.has_pages = true, .work_max = UINT64_MAX};
+    struct execution execution;
+    struct view *view = image_view(m, database, &execution);
     struct resp_parser parser;
     resp_parser_init(&parser);
     buf_clear(&m->replies, SIZE_MAX);
-    m->database = database;
-    m->view.execution = &execution;
     while (commands.size > 0) {
         struct command_call call = {
             .resp = 2,
             .reply = &m->replies,
-            .view = &m->view,
+            .view = view,
             .database = database,
             .now_ms = m->now_ms,
             .level = LEVEL_NEWEST,
@@ -236,11 +347,11 @@ static bool is_same_user(const struct user *a, struct user *b)
     return is_same;
 }
 
-static bool is_within(struct image *a, struct image *b, uint8_t ignored, struct error *error)
+static bool is_within(struct image *a, struct image *b, uint32_t ignored, struct error *error)
 {
     struct omap_item item;
     for (const struct omap_node *at = NULL; omap_next(&a->objects, &at, &item);) {
-        if (item.key.data[0] != ignored && !is_same_key(a, b, item.key)) {
+        if ((ignored >> item.key.data[0] & 1u) == 0 && !is_same_key(a, b, item.key)) {
             return differ(error, "the key", key_of(item.key));
         }
     }
@@ -259,7 +370,46 @@ static bool is_within(struct image *a, struct image *b, uint8_t ignored, struct 
            differ(error, "the", bytes_of_text("libraries"));
 }
 
-bool image_is_equal(struct image *a, struct image *b, uint8_t ignored, struct error *error)
+bool image_is_equal(struct image *a, struct image *b, uint32_t ignored, struct error *error)
 {
     return is_within(a, b, ignored, error) && is_within(b, a, ignored, error);
+}
+
+static bool is_same_blob(struct blob *a, struct blob *b)
+{
+    return a == NULL || b == NULL ? a == b : bytes_equal(blob_bytes(a), blob_bytes(b));
+}
+
+static bool has_row(const struct image *a, const struct omap_item *row, const struct image *b)
+{
+    struct omap_item item;
+    if (!omap_get(&b->objects, row->key, &item)) {
+        return false;
+    }
+    struct extent extent = object_of(row).extent;
+    struct object other = object_of(&item);
+    uint64_t serial = other.extent.id.serial;
+    other.extent.id = extent.id;
+    struct blob *renumbered = object_row(&other, NULL);
+    bool is_same = is_same_blob(row->value, renumbered);
+    for (uint32_t n = 0; is_same && n < extent.count; n++) {
+        is_same = is_same_blob(find_page(a, extent.id.serial + n), find_page(b, serial + n));
+    }
+    blob_unref(renumbered);
+    return is_same;
+}
+
+bool image_is_identical(const struct image *a, const struct image *b, struct error *error)
+{
+    omap_each(item, &a->objects) {
+        if (!has_row(a, &item, b)) {
+            return differ(error, "the key", key_of(item.key));
+        }
+    }
+    if (a->objects.count != b->objects.count) {
+        return differ(error, "the", bytes_of_text("number of keys"));
+    }
+    return (is_same_blob(a->stored_users, b->stored_users) &&
+            is_same_blob(a->stored_libraries, b->stored_libraries)) ||
+           differ(error, "the", bytes_of_text("catalog"));
 }

@@ -20,8 +20,13 @@ struct image {
     struct users users;
     uint64_t version_min; /* of all objects, like the next */
     uint64_t version_max;
+    uint64_t patches; /* in the last file */
     /* private */
-    struct omap pages; /* by their number among all pages */
+    struct omap pages;  /* by the sum of their number and their extent's serial */
+    uint64_t serial;    /* the highest so far */
+    uint64_t page_next; /* A patch's pages count from here. */
+    struct blob *stored_users;
+    struct blob *stored_libraries;
     struct buf name;
     struct buf replies;
     uint8_t database;
@@ -30,6 +35,14 @@ struct image {
 void image_init(struct image *m);
 void image_deinit(struct image *m);
 MUST_CHECK enum status image_read(struct image *m, struct backup_chain *chain, struct error *error);
+/* Fills an empty image with what a delta makes of its base, or a full backup of an empty one. */
+MUST_CHECK enum status image_fold(struct image *m,
+                                  const struct image *base,
+                                  struct backup_reader *file,
+                                  struct error *error);
+
+/* Lends the view of a database, for as long as the execution lives. */
+struct view *image_view(struct image *m, uint8_t database, struct execution *out_execution);
 
 /* Runs commands as a client sends them, and lends their replies in RESP2 until the next call. */
 struct bytes image_run(struct image *m, uint8_t database, struct bytes commands);
@@ -42,7 +55,9 @@ struct bytes image_ask(struct image *m, const char *format, ...)
 void image_put_reads(struct bytes name, struct buf *out);
 /* Returns how many keys of the database have not expired. */
 uint64_t image_count(struct image *m, uint8_t database);
-/* Returns true if the two are equal but for versions and for one database. */
-bool image_is_equal(struct image *a, struct image *b, uint8_t ignored, struct error *error);
+/* Returns true if the two are equal but for versions and for the databases of the bit mask. */
+bool image_is_equal(struct image *a, struct image *b, uint32_t ignored, struct error *error);
+/* Returns true if rows, pages, users and libraries have the same bytes. */
+bool image_is_identical(const struct image *a, const struct image *b, struct error *error);
 
 #endif

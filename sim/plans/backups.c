@@ -1,6 +1,6 @@
 /* This file makes the plan `backups`, and that of the new cluster into which one is restored. */
 #include "base/limits.h"
-#include "sim/plans/plan.h"
+#include "sim/run_internal.h"
 
 #define FAULTS_US (8 * SECOND_US)
 #define MEMBERS_PER_MILLE 350
@@ -89,9 +89,9 @@ void plan_init_restore(struct plan *plan, const struct plan *old, uint64_t old_u
 {
     static const unsigned sizes[] = {1, 3, PLAN_NODES_MAX};
     *plan = (struct plan){
-        .kind = PLAN_BACKUPS,
+        .kind = old->kind,
         .nodes = sizes[prng_below(p, COUNT_OF(sizes))],
-        .faults_us = old->faults_us,
+        .faults_us = old->kind == PLAN_DELTAS ? 2 * old->faults_us : old->faults_us,
         .network = old->network,
         .layout = old->layout,
         .env = old->env,
@@ -116,5 +116,47 @@ void plan_init_restore(struct plan *plan, const struct plan *old, uint64_t old_u
     if (old->admin.is_on) {
         plan->admin = old->admin;
         plan->nodes += plan->nodes < PLAN_NODES_MAX ? 1 : 0;
+    }
+}
+
+/* ---- the tools of this plan and of `deltas` -------------------------------------------------- */
+
+void run_start_backups(struct run *r)
+{
+    if (r->plan.kind == PLAN_BACKUPS) {
+        backups_start(&r->backups);
+    } else if (r->plan.kind == PLAN_DELTAS) {
+        r->archiver = archiver_create(&r->backups, &r->znodes.history);
+        archiver_start(r->archiver);
+    }
+}
+
+void run_finish_backups(struct run *r)
+{
+    r->network.lock_seen = NULL; /* The ledger knows only the lock clients' locks. */
+    if (r->plan.kind == PLAN_BACKUPS) {
+        backups_finish(&r->backups);
+    } else {
+        run_deltas_finish(r);
+    }
+    run_await_backups(r);
+}
+
+void run_start_restore(struct run *r, struct run *old)
+{
+    if (r->plan.kind == PLAN_BACKUPS) {
+        restorer_start(&r->restorer, &old->backups, r->plan.is_clock_behind);
+    } else {
+        r->network.zk_applied = NULL; /* The model of the tree is that of the old run. */
+        run_deltas_replay(r, old);
+    }
+}
+
+void run_finish_restore(struct run *r)
+{
+    if (r->plan.kind == PLAN_BACKUPS) {
+        restorer_finish(&r->restorer);
+    } else {
+        replayer_finish(r->replayer);
     }
 }

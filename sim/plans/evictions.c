@@ -9,7 +9,7 @@
 /* Planted defects rely on the schedules of the seeds below this one, so those have no cache. */
 #define OTHER_SEED_MIN 20000u
 
-static void add(struct plan *plan)
+void plan_give_cache(struct plan *plan)
 {
     plan->cache.is_on = plan->workload.has_limit = true;
     plan->cache.think_us_max = plan->faults_us / 200;
@@ -88,7 +88,7 @@ void plan_pick_evictions(struct plan *plan, struct prng *p)
     plan->workload.clients = 2;
     plan->workload.pipeline_max = 4;
     plan->workload.think_us_max = SECOND_US / 2;
-    add(plan);
+    plan_give_cache(plan);
 }
 
 void plan_add_cache(struct plan *plan, uint64_t seed)
@@ -110,6 +110,6 @@ void plan_add_cache(struct plan *plan, uint64_t seed)
     };
     if (is_fit[plan->kind] && seed >= OTHER_SEED_MIN && seed < PLAN_SCRIPTS_SEED_MIN &&
         seed % 2 == 0) {
-        add(plan);
+        plan_give_cache(plan);
     }
 }

@@ -349,11 +349,15 @@ void run_evictions(struct run *r)
     check_recovery(&s);
     evictions_end_doubts(s.evictions);
     s.evictions->may_lack_space = false;
-    stay_below(&s);
-    flood(&s);
-    read_quietly(&s);
-    refuse(&s);
-    evict_all(&s);
+    if (r->plan.kind == PLAN_DELTAS) { /* It needs only the limit lifted. */
+        configure(&s, 0, "noeviction");
+    } else {
+        stay_below(&s);
+        flood(&s);
+        read_quietly(&s);
+        refuse(&s);
+        evict_all(&s);
+    }
     cache_listener_stop(&r->cache.listener);
     if (r->plan.workload.has_full_disks && is_running(&s)) {
         fill_disks(&s);

@@ -94,6 +94,7 @@ static bool has_variants(const struct plan *plan)
     case PLAN_SPANS:
     case PLAN_STALE:
     case PLAN_BACKUPS:
+    case PLAN_DELTAS:
     case PLAN_EVICTIONS:
     case PLAN_ZNODES:
     case PLAN_MEMBERS:

@@ -37,13 +37,13 @@
 const char *plan_name(enum plan_kind kind)
 {
     static const char *const names[PLAN_KIND_COUNT] = {
-        "sole",     "calm",      "failover",  "leaders",  "mixed",   "network",     "pauses",
-        "crashes",  "wipe",      "snapshots", "garbage",  "full",    "rot",         "expiry",
-        "deals",    "gateways",  "waiters",   "locks",    "users",   "subscribers", "large",
-        "combined", "spans",     "orders",    "stale",    "mixes",   "copies",      "streams",
-        "backups",  "evictions", "znodes",    "clocks",   "members", "rejoins",     "heirs",
-        "learners", "spread",    "leases",    "restarts", "joins",   "volumes",     "cuts",
-        "zones",    "hosts",     "five",      "recovery", "backlog", "splits",
+        "sole",     "calm",     "failover",  "leaders", "mixed",    "network",     "pauses",
+        "crashes",  "wipe",     "snapshots", "garbage", "full",     "rot",         "expiry",
+        "deals",    "gateways", "waiters",   "locks",   "users",    "subscribers", "large",
+        "combined", "spans",    "orders",    "stale",   "mixes",    "copies",      "streams",
+        "backups",  "deltas",   "evictions", "znodes",  "clocks",   "members",     "rejoins",
+        "heirs",    "learners", "spread",    "leases",  "restarts", "joins",       "volumes",
+        "cuts",     "zones",    "hosts",     "five",    "recovery", "backlog",     "splits",
     };
     ensure(kind < PLAN_KIND_COUNT);
     return names[kind];
@@ -433,6 +433,8 @@ static void pick_short(struct plan *plan, uint64_t seed, struct prng *p)
         plan_pick_mixes(plan, seed, p);
     } else if (plan->kind == PLAN_COPIES) {
         plan_pick_copies(plan, seed, p);
+    } else if (plan->kind == PLAN_DELTAS) {
+        plan_pick_deltas(plan, seed, p);
     } else if (plan->kind == PLAN_CLOCKS) {
         plan_pick_clocks(plan, seed, p);
     } else if (plan->kind == PLAN_ZONES) {

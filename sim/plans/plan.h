@@ -68,6 +68,7 @@ enum plan_kind {
     PLAN_COPIES,      /* the same for the stories of copies_stories.c */
     PLAN_STREAMS,     /* the same for streams, mostly with splits */
     PLAN_BACKUPS,     /* the same for backups, one of which a second run restores */
+    PLAN_DELTAS,      /* the same for deltas, which a second run replays */
     PLAN_EVICTIONS,   /* the same for a cache with a limit */
     PLAN_ZNODES,      /* the same for ZooKeeper's clients */
     PLAN_CLOCKS,      /* the same for clocks that are wrong by up to years */
@@ -152,6 +153,11 @@ static inline bool plan_is_short(const struct plan *plan)
     return plan->kind >= PLAN_WAITERS;
 }
 
+static inline bool plan_has_backups(const struct plan *plan)
+{
+    return plan->kind == PLAN_BACKUPS || plan->kind == PLAN_DELTAS;
+}
+
 static inline bool plan_has_outages(const struct plan *plan)
 {
     return plan->kind == PLAN_HOSTS || plan->kind == PLAN_FIVE;
@@ -198,6 +204,8 @@ void plan_pick_subscribers(struct plan *plan, struct prng *p);
 void plan_pick_streams(struct plan *plan, struct prng *p);
 /* Turns a plan into PLAN_BACKUPS (backups.c). */
 void plan_pick_backups(struct plan *plan, struct prng *p);
+/* Turns a plan into PLAN_DELTAS (deltas.c). */
+void plan_pick_deltas(struct plan *plan, uint64_t seed, struct prng *p);
 /* Turns a plan into PLAN_EVICTIONS (evictions.c). */
 void plan_pick_evictions(struct plan *plan, struct prng *p);
 /* Turns a plan into PLAN_ZNODES (znodes.c). */
@@ -216,6 +224,8 @@ void plan_pick_backlog(struct plan *plan, uint64_t seed, struct prng *p);
 void plan_pick_hosts(struct plan *plan, struct prng *p);
 /* Gives the other plans of some seeds five copies or shared hosts. It draws no number. */
 void plan_add_variant(struct plan *plan, uint64_t seed);
+/* Adds a cache, and takes out the clients that cannot work beside one. */
+void plan_give_cache(struct plan *plan);
 /* Adds a cache to the other plans of some seeds. It draws no number. */
 void plan_add_cache(struct plan *plan, uint64_t seed);
 /* Makes the plan of the cluster that takes over from one that has run for old_us. */

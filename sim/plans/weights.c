@@ -298,6 +298,7 @@ static const struct weight_list {
     [PLAN_COPIES] = {LIST(at_copies)},
     [PLAN_STREAMS] = {LIST(at_waiters), LIST(at_clocks)},
     [PLAN_BACKUPS] = {LIST(at_deals)},
+    [PLAN_DELTAS] = {LIST(at_deals)},
     [PLAN_EVICTIONS] = {LIST(at_deals)},
     [PLAN_ZNODES] = {LIST(at_locks), LIST(at_network)},
     [PLAN_CLOCKS] = {LIST(at_locks), LIST(at_clocks)},

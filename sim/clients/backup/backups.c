@@ -23,13 +23,6 @@
 
 /* ---- files ----------------------------------------------------------------------------------- */
 
-static void fill_randomly(struct prng *p, uint8_t *bytes, size_t size)
-{
-    for (size_t i = 0; i < size; i++) {
-        bytes[i] = (uint8_t)prng_next(p);
-    }
-}
-
 enum status saved_file_take(struct saved_file *file, struct tool *t)
 {
     struct backup_writer_config config = {
@@ -46,8 +39,8 @@ enum status saved_file_take(struct saved_file *file, struct tool *t)
     options.may_be_partial = file->may_be_partial;
     options.chunk_bytes = KIB << prng_below(&t->prng, 7);
     options.pulls_ahead = (uint32_t)prng_below(&t->prng, 6);
-    fill_randomly(&t->prng, config.salt, sizeof config.salt);
-    fill_randomly(&t->prng, options.id, sizeof options.id);
+    tool_fill_randomly(t, config.salt, sizeof config.salt);
+    tool_fill_randomly(t, options.id, sizeof options.id);
     if (file->base != NULL) {
         enum status s =
             backup_reader_open(&file->base->memory.source, file->secret, &base, &t->link.error);
@@ -95,6 +88,18 @@ bool saved_file_read(struct saved_file *file, struct tool *t, struct image *out_
 }
 
 /* ---- asking a quiet cluster ------------------------------------------------------------------ */
+
+bool backup_take_image(struct tool *t, struct image *out_image)
+{
+    struct saved_file file = {0};
+    backup_memory_init(&file.memory, "new backup");
+    if (saved_file_take(&file, t) != STATUS_OK) {
+        world_fail(t->world, "a backup of the new cluster fails: %s", t->link.error.text);
+    }
+    bool is_read = !tool_must_end(t) && saved_file_read(&file, t, out_image);
+    backup_memory_deinit(&file.memory);
+    return is_read;
+}
 
 uint64_t backup_wall_ms(const struct tool *t)
 {
@@ -155,20 +160,11 @@ uint64_t backup_draw_token(struct tool *t, unsigned number)
 
 /* ---- judging --------------------------------------------------------------------------------- */
 
-/* This is what the clients knew when a backup began. */
-struct start {
-    uint64_t us;
-    uint64_t faults;
-    size_t reads[HISTORY_KEYS_MAX];
-    struct objects_known objects;
-    unsigned steps;
-};
-
 /* The operations on a key must be in the order of their calls, so the reads are added now. */
-static struct start note_start(struct backups *b)
+struct backup_start backups_note_start(struct backups *b)
 {
     struct workload *w = b->deals->workload;
-    struct start s = {
+    struct backup_start s = {
         .us = w->world->now_us,
         .faults = faults_count(w->world),
         .objects = objects_known(b->objects),
@@ -194,7 +190,7 @@ static struct linear_value value_of(struct workload *w, struct bytes reply)
     return value;
 }
 
-static void judge_keys(struct workload *w, struct image *m, const struct start *s)
+static void judge_keys(struct workload *w, struct image *m, const struct backup_start *s)
 {
     for (unsigned i = 0; i < w->options.keys; i++) {
         struct history_key *key = &w->history.keys[i];
@@ -210,18 +206,14 @@ static void judge_keys(struct workload *w, struct image *m, const struct start *
     }
 }
 
-static void judge(struct backups *b,
-                  struct saved_file *file,
-                  struct image *m,
-                  const struct start *s)
+unsigned backups_judge(struct backups *b, struct image *m, const struct backup_start *s)
 {
-    file->steps = relay_judge(&b->relay, m, s->steps);
+    unsigned steps = relay_judge(&b->relay, m, s->steps);
     judge_keys(b->deals->workload, m, s);
     deals_judge_backup(b->deals, m, s->us);
     objects_judge_backup(b->objects, m, &s->objects);
-    b->has_survived |= faults_count(b->tool.world) > s->faults;
-    b->has_crossed |= file->base != NULL && file->base->groups < file->groups;
     b->version_max = MAX(b->version_max, m->version_max);
+    return steps;
 }
 
 /* ---- taking ---------------------------------------------------------------------------------- */
@@ -264,7 +256,7 @@ static void pick_file(struct backups *b, struct saved_file *file)
 static bool take_one(struct backups *b, bool is_quiet)
 {
     struct saved_file *file = &b->files[b->count];
-    struct start start = note_start(b);
+    struct backup_start start = backups_note_start(b);
     struct tool *t = &b->tool;
     struct image image;
     pick_file(b, file);
@@ -280,7 +272,9 @@ static bool take_one(struct backups *b, bool is_quiet)
     b->count++;
     image_init(&image);
     if (saved_file_read(file, t, &image)) {
-        judge(b, file, &image, &start);
+        file->steps = backups_judge(b, &image, &start);
+        b->has_survived |= faults_count(b->tool.world) > start.faults;
+        b->has_crossed |= file->base != NULL && file->base->groups < file->groups;
         if (is_quiet) {
             backup_compare(&image, t, DATABASE_MARKS);
         }

@@ -49,6 +49,19 @@ void backups_start(struct backups *b);
 void backups_finish(struct backups *b);
 bool backups_are_idle(const struct backups *b);
 
+/* This is what the clients knew when a backup began. */
+struct backup_start {
+    uint64_t us;
+    uint64_t faults;
+    size_t reads[HISTORY_KEYS_MAX];
+    struct objects_known objects;
+    unsigned steps;
+};
+
+struct backup_start backups_note_start(struct backups *b);
+/* Enters a read of everything into the histories. Returns how many steps of the relay it has. */
+unsigned backups_judge(struct backups *b, struct image *m, const struct backup_start *s);
+
 /* The rest runs on a tool's fiber, and fails the run if something is wrong. */
 /* Fills a file whose base and secret are set. */
 MUST_CHECK enum status saved_file_take(struct saved_file *file, struct tool *t);
@@ -56,6 +69,8 @@ MUST_CHECK enum status saved_file_take(struct saved_file *file, struct tool *t);
 struct backup_chain *saved_file_open(struct saved_file *file, struct tool *t);
 /* Fills an empty image. Returns false after a failure. */
 bool saved_file_read(struct saved_file *file, struct tool *t, struct image *out_image);
+/* Does that with a new full backup. */
+bool backup_take_image(struct tool *t, struct image *out_image);
 /* Returns the time of the first machine's clock, which must not have jumped. */
 uint64_t backup_wall_ms(const struct tool *t);
 /* Reads all keys of a quiet cluster as a client, except for one database. */

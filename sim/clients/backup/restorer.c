@@ -17,14 +17,6 @@
 #define CALLS 70u
 #define STRUCK_PER_MILLE 750
 
-static bool has_code(struct bytes replies, const char *code)
-{
-    struct resp_value v = {0};
-    while (resp_value_read(&replies, &v) == STATUS_OK && !resp_value_has_code(&v, code)) {
-    }
-    return resp_value_has_code(&v, code);
-}
-
 /* ---- the outsider ---------------------------------------------------------------------------- */
 
 /* Returns the replies, or nothing unless they were all good. */
@@ -42,7 +34,7 @@ static struct bytes intrude(struct restorer *r, struct bytes commands, size_t co
         }
         return replies;
     }
-    if (has_code(replies, "LOADING")) {
+    if (tool_has_code(replies, "LOADING")) {
         r->has_refused = true;
     }
     return bytes_of_text("");
@@ -290,37 +282,21 @@ static void expect_higher(struct restorer *r, const char *what, uint64_t number)
 static void compare_new_backup(struct restorer *r)
 {
     struct tool *t = &r->tool;
-    struct saved_file file = {0};
     struct image image;
-    backup_memory_init(&file.memory, "new backup");
     image_init(&image);
     image.now_ms = r->image.now_ms;
-    if (saved_file_take(&file, t) != STATUS_OK) {
-        world_fail(t->world, "a backup of the new cluster fails: %s", t->link.error.text);
-    } else if (saved_file_read(&file, t, &image) &&
-               !image_is_equal(&r->image, &image, OUTSIDER_DATABASE, &t->link.error)) {
+    if (backup_take_image(t, &image) &&
+        !image_is_equal(&r->image, &image, 1u << OUTSIDER_DATABASE, &t->link.error)) {
         world_fail(t->world, "a restore has changed %s", t->link.error.text);
     }
     expect_higher(r, "version", image.version_min);
     image_deinit(&image);
-    backup_memory_deinit(&file.memory);
-}
-
-/* A node may take seconds to stop, and counts as up meanwhile. */
-static bool is_restarting(const struct sim_env *e)
-{
-    return !sim_env_is_away(e) && (!e->is_up || e->is_stopping);
 }
 
 static void run_last(void *ctx)
 {
     struct restorer *r = ctx;
-    const struct sim_network *n = r->tool.faults->network;
-    for (unsigned i = 0; i < n->machine_count; i++) {
-        while (is_restarting(n->machines[i]) && !tool_must_end(&r->tool)) {
-            tool_sleep(&r->tool, SECOND_US);
-        }
-    }
+    tool_await_restarts(&r->tool);
     /* This is a flush from before the restore that arrives late. */
     (void)tool_ask(&r->tool, bytes_of_text("DOUGONG LOAD FLUSH 0\n"), 1);
     backup_compare(&r->image, &r->tool, OUTSIDER_DATABASE);

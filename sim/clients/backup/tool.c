@@ -53,15 +53,10 @@ static void wake_in(struct tool *t, uint64_t us)
     world_schedule(t->world, us, fire_wake, t, NULL, t->wait);
 }
 
-static bool is_dead(const struct tool *t)
-{
-    return t->is_killed || tool_must_end(t);
-}
-
 /* Waits for news of the connection. Returns false instead if the time has come. */
 static bool wait_until(struct tool *t, uint64_t until_us)
 {
-    if (is_dead(t) || t->world->now_us >= until_us) {
+    if (tool_is_dead(t) || t->world->now_us >= until_us) {
         return false;
     }
     wake_in(t, until_us - t->world->now_us);
@@ -71,6 +66,22 @@ static bool wait_until(struct tool *t, uint64_t until_us)
 void tool_sleep(struct tool *t, uint64_t us)
 {
     for (uint64_t until_us = t->world->now_us + us; wait_until(t, until_us);) {
+    }
+}
+
+/* A node may take seconds to stop, and counts as up meanwhile. */
+static bool is_restarting(const struct sim_env *e)
+{
+    return !sim_env_is_away(e) && (!e->is_up || e->is_stopping);
+}
+
+void tool_await_restarts(struct tool *t)
+{
+    const struct sim_network *n = t->faults->network;
+    for (unsigned i = 0; i < n->machine_count; i++) {
+        while (is_restarting(n->machines[i]) && !tool_must_end(t)) {
+            tool_sleep(t, SECOND_US);
+        }
     }
 }
 
@@ -136,7 +147,7 @@ static bool dial(struct tool *t)
 {
     static const struct sim_client_events events = {on_connected, on_read, on_ended};
     struct sim_network *n = t->faults->network;
-    for (unsigned i = 0; i < n->machine_count && !t->is_connected && !is_dead(t); i++) {
+    for (unsigned i = 0; i < n->machine_count && !t->is_connected && !tool_is_dead(t); i++) {
         uint64_t until_us = deadline_us(t);
         tool_hang_up(t);
         t->node = (t->node + 1) % n->machine_count;
@@ -153,7 +164,7 @@ static bool dial(struct tool *t)
 
 static enum status put(struct tool *t, struct bytes commands)
 {
-    if (!t->is_connected || is_dead(t)) {
+    if (!t->is_connected || tool_is_dead(t)) {
         return lose(t);
     }
     trace(t, "asks", commands);
@@ -169,7 +180,7 @@ static enum status take(struct tool *t, size_t count, struct bytes *out_replies)
     t->lent = 0;
     while (count > 0) {
         size_t size = 0;
-        if (!is_dead(t) && end < t->input.size &&
+        if (!tool_is_dead(t) && end < t->input.size &&
             resp_reply_size(bytes_of(t->input.data + end, t->input.size - end), &size) ==
                 STATUS_OK) {
             end += size;
@@ -205,12 +216,20 @@ bool tool_is_served(struct bytes replies)
 struct bytes tool_insist(struct tool *t, struct bytes commands, size_t count)
 {
     struct bytes replies = tool_ask(t, commands, count);
-    while (!tool_is_served(replies) && !is_dead(t)) {
+    while (!tool_is_served(replies) && !tool_is_dead(t)) {
         tool_hang_up(t);
         tool_sleep(t, RETRY_US);
         replies = tool_ask(t, commands, count);
     }
     return replies;
+}
+
+bool tool_has_code(struct bytes replies, const char *code)
+{
+    struct resp_value v = {0};
+    while (resp_value_read(&replies, &v) == STATUS_OK && !resp_value_has_code(&v, code)) {
+    }
+    return resp_value_has_code(&v, code);
 }
 
 /* ---- faults ---------------------------------------------------------------------------------- */
@@ -229,7 +248,7 @@ void tool_begin_process(struct tool *t, uint64_t calls, unsigned per_mille)
 
 bool tool_end_process(struct tool *t)
 {
-    bool was_killed = is_dead(t);
+    bool was_killed = tool_is_dead(t);
     tool_hang_up(t);
     t->is_killed = false;
     t->calls_until_kill = t->calls_until_fault = 0;
@@ -278,7 +297,7 @@ static enum status link_connect(struct client_link *l)
     if (tool_is_served(tool_ask(t, bytes_of_text("HELLO 3\n"), 1))) {
         return STATUS_OK;
     }
-    return is_dead(t) ? error_set(&l->error, STATUS_INVALID, "the tool is killed") : lose(t);
+    return tool_is_dead(t) ? error_set(&l->error, STATUS_INVALID, "the tool is killed") : lose(t);
 }
 
 static enum status link_send(struct client_link *l, const struct bytes *args, size_t arg_count)
@@ -325,6 +344,13 @@ static void link_progress(struct client_link *l, uint64_t done, uint64_t total)
     (void)l;
     (void)done;
     (void)total;
+}
+
+void tool_fill_randomly(struct tool *t, uint8_t *out_bytes, size_t size)
+{
+    for (size_t i = 0; i < size; i++) {
+        out_bytes[i] = (uint8_t)prng_next(&t->prng);
+    }
 }
 
 void tool_init(struct tool *t, const char *name, struct faults *faults, const struct admin *admin)

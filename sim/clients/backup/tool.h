@@ -47,6 +47,13 @@ static inline bool tool_must_end(const struct tool *t)
 {
     return t->is_destroyed || t->world->is_failed;
 }
+static inline bool tool_is_dead(const struct tool *t)
+{
+    return t->is_killed || tool_must_end(t);
+}
+void tool_fill_randomly(struct tool *t, uint8_t *out_bytes, size_t size);
+/* Sleeps until all nodes run that should. */
+void tool_await_restarts(struct tool *t);
 void tool_sleep(struct tool *t, uint64_t us);
 void tool_hang_up(struct tool *t);
 /* Makes the next commands go to this machine, if it answers. */
@@ -70,5 +77,7 @@ struct bytes tool_ask(struct tool *t, struct bytes commands, size_t count);
 bool tool_is_served(struct bytes replies);
 /* Asks until that is so. */
 struct bytes tool_insist(struct tool *t, struct bytes commands, size_t count);
+/* Returns true if one of the replies is an error with this code. */
+bool tool_has_code(struct bytes replies, const char *code);
 
 #endif

@@ -1,0 +1,45 @@
+/*
+ * The archiver runs `backup --follow` while the other clients work, and is killed at any call of
+ * its link or its directory. Each moment enters their histories as a backup does.
+ */
+#ifndef SIM_CLIENTS_DELTAS_ARCHIVER_H
+#define SIM_CLIENTS_DELTAS_ARCHIVER_H
+
+#include "backup/follow.h"
+#include "sim/checkers/moments.h"
+#include "sim/checkers/znodes/history.h"
+#include "sim/clients/backup/backups.h"
+
+struct archiver {
+    struct moments moments;
+    struct backups *backups; /* It lends its relay and its checks, and takes no backup. */
+    const struct zk_history *znodes;
+    struct tally churned;
+    unsigned kills;
+    bool may_break; /* There is an excuse for a full backup in place of a delta. */
+    /* private */
+    struct tool tool;
+    struct tool churner;
+    struct backup_directory port;
+    struct backup_directory *directory;
+    struct omap names; /* of the files that are being written, by their sinks */
+    struct backup_follow_options options;
+    struct backup_follower *process;
+    struct backup_start start; /* of the last cut, like the next */
+    int64_t zxid;
+    unsigned cuts;     /* attempts at the next moment */
+    bool is_unsettled; /* The history is turned off and on, or kept too short. */
+    bool has_recovered;
+    bool is_quiet; /* The histories of the other clients have ended. */
+};
+
+struct archiver *archiver_create(struct backups *backups, const struct zk_history *znodes);
+/* This and the next accept NULL. */
+void archiver_destroy(struct archiver *a);
+bool archiver_is_idle(const struct archiver *a);
+/* Follows the cluster until a moment after healing. */
+void archiver_start(struct archiver *a);
+/* Changes a quiet cluster, perhaps by FLUSHALL, and compares it with the next moment. */
+void archiver_add_quietly(struct archiver *a);
+
+#endif

@@ -1,0 +1,231 @@
+/* A reader of a standby asks for keys that the next delta changes, most often while that commits.
+ */
+#include <stdio.h>
+
+#include "protocol/resp_reply.h"
+#include "protocol/resp_writer.h"
+#include "sim/clients/connection.h"
+#include "sim/clients/deltas/replayer.h"
+
+#define READS_MAX 4u
+#define TICK_US_MAX (10 * MS_US)
+#define TICKS_MAX 80u
+#define SKEW_MS 5000u
+#define COMMAND_BYTES 128u
+#define SCRIPT "local r = {} for i, k in ipairs(KEYS) do r[i] = redis.call('DUMP', k) end return r"
+
+enum form {
+    FORM_PIPELINE, /* Only here may each read find a later moment than the one before. */
+    FORM_MULTI,
+    FORM_SCRIPT,
+    FORM_COUNT,
+};
+
+struct batch {
+    struct replayer *replayer;
+    struct prng *prng;
+    enum form form;
+    uint8_t database; /* LIMIT_DATABASES until the first key is picked */
+    unsigned count;
+    struct bytes keys[READS_MAX];
+    struct buf reads[READS_MAX];
+    struct bytes replies[READS_MAX];
+    uint64_t early_ms; /* No clock showed less when it was sent. */
+};
+
+/* ---- asking ---------------------------------------------------------------------------------- */
+
+/* Images share the rows that a delta has left alone. */
+static struct bytes pick_key(struct batch *b)
+{
+    const struct replayer *r = b->replayer;
+    const struct moments *m = &r->old->moments;
+    unsigned now = MAX(r->reached, r->first);
+    const struct omap *sides[] = {&m->at[now].image.objects,
+                                  &m->at[MIN(now + 1, m->last)].image.objects};
+    bool takes_any = now == m->last || prng_chance(b->prng, 100);
+    struct bytes name = {0};
+    struct omap_item other;
+    uint64_t seen = 0;
+    for (unsigned side = 0; side < 2; side++) {
+        omap_each(item, sides[side]) {
+            uint8_t database = item.key.data[0];
+            if ((b->database < LIMIT_DATABASES ? database == b->database
+                                               : database < b->database) &&
+                (takes_any || !omap_get(sides[1 - side], item.key, &other) ||
+                 other.value != item.value) &&
+                prng_below(b->prng, ++seen) == 0) {
+                name = item.key;
+            }
+        }
+    }
+    b->database = seen > 0 ? name.data[0] : b->database % LIMIT_DATABASES;
+    return seen > 0 ? bytes_from(name, 1) : bytes_of_text("none");
+}
+
+static void put_keys(const struct bytes *keys, unsigned count, struct buf *out)
+{
+    for (unsigned i = 0; i < count; i++) {
+        resp_write_bulk(out, keys[i]);
+    }
+}
+
+static void pick_reads(struct batch *b)
+{
+    for (unsigned i = 0; i < READS_MAX; i++) {
+        b->keys[i] = pick_key(b);
+    }
+    b->form = (enum form)prng_below(b->prng, FORM_COUNT);
+    b->count = (unsigned)prng_between(b->prng, 1, READS_MAX);
+    for (unsigned i = 0; i < b->count; i++) {
+        bool is_dump = b->form == FORM_SCRIPT || prng_chance(b->prng, 600);
+        const char *of_all = prng_chance(b->prng, 700) ? "MGET" : "EXISTS";
+        b->reads[i] = buf_empty(BUF_UNBOUNDED);
+        resp_write_array(&b->reads[i], is_dump ? 2 : 1 + READS_MAX);
+        resp_write_bulk_text(&b->reads[i], is_dump ? "DUMP" : of_all);
+        put_keys(is_dump ? &b->keys[i] : b->keys, is_dump ? 1 : READS_MAX, &b->reads[i]);
+    }
+}
+
+/* Returns the number of the commands. */
+static size_t put_batch(const struct batch *b, struct buf *out)
+{
+    buf_printf(out, "SELECT %u\n%s", b->database, b->form == FORM_MULTI ? "MULTI\n" : "");
+    if (b->form == FORM_SCRIPT) {
+        char digit = (char)('0' + b->count);
+        resp_write_array(out, 3 + b->count);
+        resp_write_bulk_text(out, prng_chance(b->prng, 500) ? "EVAL" : "EVAL_RO");
+        resp_write_bulk_text(out, SCRIPT);
+        resp_write_bulk(out, bytes_of(&digit, 1));
+        put_keys(b->keys, b->count, out);
+        return 2;
+    }
+    for (unsigned i = 0; i < b->count; i++) {
+        buf_append_bytes(out, buf_bytes(&b->reads[i]));
+    }
+    buf_append_text(out, b->form == FORM_MULTI ? "EXEC\n" : "");
+    return b->count + (b->form == FORM_MULTI ? 3 : 1);
+}
+
+/* ---- judging --------------------------------------------------------------------------------- */
+
+/* Any reply will do if the clocks may disagree about an expiry. */
+static bool explains(const struct batch *b, struct image *m, unsigned read)
+{
+    struct bytes command = buf_bytes(&b->reads[read]);
+    m->now_ms = b->early_ms;
+    struct blob *early = blob_copy(image_run(m, b->database, command));
+    m->now_ms = replayer_late_ms(b->replayer);
+    bool is_explained = bytes_equal(blob_bytes(early), b->replies[read]) ||
+                        !bytes_equal(blob_bytes(early), image_run(m, b->database, command));
+    blob_unref(early);
+    return is_explained;
+}
+
+/* Returns the earliest moment at which the reads can have ended, if none was before `at`. */
+static unsigned find_moment(const struct batch *b, unsigned at)
+{
+    struct replayer *r = b->replayer;
+    for (unsigned read = 0; read < b->count && at <= r->copied;) {
+        if (explains(b, &r->old->moments.at[at].image, read)) {
+            read++;
+        } else {
+            at = MAX(at + 1, r->first);
+            read = b->form == FORM_PIPELINE ? read : 0;
+        }
+    }
+    return at;
+}
+
+static void judge(struct batch *b, struct bytes replies, size_t commands, unsigned reached)
+{
+    struct replayer *r = b->replayer;
+    struct world *world = r->admin.world;
+    for (size_t i = 0; i < (b->form == FORM_PIPELINE ? 1 : commands); i++) {
+        (void)asker_take(&replies);
+    }
+    for (unsigned i = 0; i < b->count; i++) {
+        if (!resp_reply_take(&replies, &b->replies[i])) {
+ world_fail(world, "a read of a standby has too few replies");
+}
+    }
+    unsigned found = find_moment(b, reached);
+    if (found > r->copied) {
+        bool is_stale = find_moment(b, 0) <= r->copied;
+        world_fail(world,
+                   "after moment %u a read finds %s",
+                   reached,
+                   is_stale ? "an earlier one" : "none");
+        return;
+    }
+    if (found > r->reached) {
+        world_trace(world, "a read finds moment %u", found);
+        r->reached = found;
+    }
+    tally_add(&r->reads, world, found > 0 && !r->may_be_open ? 1 : 0);
+}
+
+static bool is_turned_away(struct bytes replies)
+{
+    return tool_has_code(replies, "LOADING") || tool_has_code(replies, "READONLY");
+}
+
+static void try_read(struct replayer *r, struct tool *t)
+{
+    struct batch b = {r,
+                      &t->prng,
+                      .database = LIMIT_DATABASES,
+                      .early_ms = backup_wall_ms(t) - SKEW_MS};
+    struct buf commands = buf_empty(BUF_UNBOUNDED);
+    unsigned reached = r->reached;
+    pick_reads(&b);
+    size_t count = put_batch(&b, &commands);
+    struct bytes replies = tool_ask(t, buf_bytes(&commands), count);
+    if (tool_is_served(replies)) {
+        judge(&b, replies, count, reached);
+    } else if (reached > r->first && is_turned_away(replies)) {
+        world_fail(t->world, "a standby refuses a read");
+    }
+    for (unsigned i = 0; i < b.count; i++) {
+        buf_deinit(&b.reads[i]);
+    }
+    buf_deinit(&commands);
+}
+
+static void try_write(struct replayer *r, struct tool *t)
+{
+    static const char *const writes[] = {
+        "SET a 1",
+        "MSET a 1 b 1 c 1",
+        "EVAL \"return redis.call('SET', KEYS[1], 1)\" 1 d",
+        "FLUSHDB",
+        "LOCK.ACQUIRE a me TTL 100",
+    };
+    char text[COMMAND_BYTES];
+    const char *write = writes[prng_below(&t->prng, COUNT_OF(writes))];
+    (void)snprintf(text, sizeof text, "SELECT %u\n%s\n", REPLAYER_DATABASE, write);
+    if (tool_is_served(tool_ask(t, bytes_of_text(text), 2)) && !r->may_be_open) {
+        world_fail(t->world, "a standby takes %s", write);
+    }
+}
+
+void standby_reader_run(void *ctx)
+{
+    struct standby_reader *reader = ctx;
+    struct replayer *r = reader->replayer;
+    struct tool *t = &reader->tool;
+    while (!r->is_open && !tool_must_end(t)) {
+        uint64_t ticks = prng_below(&t->prng, TICKS_MAX);
+        do {
+            tool_sleep(t, world_paced(t->world, prng_between(&t->prng, 1, TICK_US_MAX)));
+        } while (ticks-- > 0 && !r->is_committing);
+        if (prng_chance(&t->prng, 200)) {
+            tool_hang_up(t);
+        }
+        if (r->reached > 0 && !r->may_be_open && prng_chance(&t->prng, 100)) {
+            try_write(r, t);
+        } else {
+            try_read(r, t);
+        }
+    }
+}
