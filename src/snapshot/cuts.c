@@ -268,8 +268,10 @@ static bool read_on(struct cut_read *r)
         return false;
     }
     r->request.at = reply.next;
-    buf_clear(&r->encoded, SIZE_MAX);
+    struct buf old = r->encoded; /* The request's selection borrows from it. */
+    r->encoded = buf_empty(old.size_max);
     cut_request_append(&r->encoded, &r->request);
+    buf_deinit(&old);
     bool is_good = cut_request_read(buf_bytes(&r->encoded), &r->request);
     ensure(is_good);
     r->asker.correlation_id++;
