@@ -18,6 +18,18 @@
 #define GAP_MS_MAX (60 * MINUTE_MS)
 /* After a failure, the next cut does not wait for a longer interval than this. */
 #define FAILURE_PAUSE_MS ((uint64_t)10 * SECOND_MS)
+/*
+ * The history may be shorter than the first full backup of a chain takes, so deltas are taken
+ * meanwhile. They are *held* open without a name, as nothing can be restored from them yet. Their
+ * interval grows by this part of the time so far, so that this many last for days.
+ */
+#define HELD_PARTS 16u
+#define HELD_MAX 128u
+
+struct writing {
+    struct backup_sink *sink;
+    struct backup_writer *writer;
+};
 
 struct backup_follower {
     struct client_link *link;
@@ -28,7 +40,11 @@ struct backup_follower {
     struct backup_file full; /* Deltas lead from it to `last`; otherwise its sequence is 0. */
     uint64_t sequence;       /* the highest in the directory */
     uint64_t damaged;        /* the sequence of a full backup that has failed its check */
+    struct writing held[HELD_MAX];
+    uint32_t held_count;
+    bool is_holding;
     /* These are times of the link. */
+    uint64_t holding_since_ms;
     uint64_t cut_due_ms;
     uint64_t survey_due_ms;
     uint64_t full_retry_ms; /* 0 unless the last full backup has failed */
@@ -94,11 +110,6 @@ static bool is_damage(enum status s)
 {
     return s == STATUS_CORRUPT || s == STATUS_INCOMPLETE || s == STATUS_MALFORMED;
 }
-
-struct writing {
-    struct backup_sink *sink;
-    struct backup_writer *writer;
-};
 
 static enum status writing_open(struct backup_follower *f,
                                 struct take *t,
@@ -199,13 +210,12 @@ static void note(struct backup_follower *f, struct take *t, const char *word, ui
     }
 }
 
-/* The first file of this cut has got its name. */
-static void advance(struct backup_follower *f, struct take *t)
+/* The next delta will build on this cut. */
+static void advance(struct backup_follower *f, const struct take *t)
 {
     f->last = t->manifest;
     f->sequence = f->last.sequence;
     f->has_base = true;
-    note(f, t, "DELTA", f->options.every_ms);
 }
 
 /* If there can be no delta, this succeeds and leaves the follower without a base. */
@@ -227,9 +237,18 @@ static enum status write_delta(struct backup_follower *f, struct take *t)
         return STATUS_OK;
     }
     s = s == STATUS_OK ? writing_open(f, t, m, &w) : s;
-    s = writing_close(f, &w, s == STATUS_OK ? take_copy(t) : s);
+    s = s == STATUS_OK ? take_copy(t) : s;
+    if (s == STATUS_OK && f->is_holding) {
+        ensure(f->held_count < HELD_MAX);
+        f->held[f->held_count++] = w;
+        f->cut_due_ms += (now_ms(f) - f->holding_since_ms) / HELD_PARTS;
+        advance(f, t);
+        return STATUS_OK;
+    }
+    s = writing_close(f, &w, s);
     if (s == STATUS_OK) {
         advance(f, t);
+        note(f, t, "DELTA", f->options.every_ms);
     }
     return s;
 }
@@ -239,7 +258,8 @@ static uint64_t next_pause_ms(const struct backup_follower *f)
 {
     const struct backup_follow_options *o = &f->options;
     uint64_t earliest_ms = now_ms(f) + o->every_ms / 2 + 1;
-    bool has_deltas = f->has_resumed && f->has_base && o->every_ms < o->full_every_ms;
+    bool has_deltas =
+        f->has_resumed && f->has_base && f->held_count < HELD_MAX && o->every_ms < o->full_every_ms;
     return has_deltas ? MAX(f->cut_due_ms, earliest_ms) : 0;
 }
 
@@ -269,22 +289,40 @@ static enum status copy_with_pauses(struct backup_follower *f, struct take *t)
     }
 }
 
+/* Names the held deltas if their full backup has its name, and discards them otherwise. */
+static enum status end_holding(struct backup_follower *f, struct take *t, enum status s)
+{
+    for (uint32_t i = 0; i < f->held_count; i++) {
+        s = writing_close(f, &f->held[i], s);
+    }
+    f->held_count = 0;
+    f->is_holding = false;
+    f->has_resumed = s == STATUS_OK;
+    f->cut_due_ms = MIN(f->cut_due_ms, now_ms(f) + f->options.every_ms);
+    if (s == STATUS_OK) {
+        note(f, t, "DELTA", f->options.every_ms);
+    }
+    return s;
+}
+
 static enum status write_full(struct backup_follower *f, struct take *t)
 {
     struct writing w = {0};
-    bool is_first = !f->has_base;
+    if (!f->has_base) {
+        f->is_holding = true;
+        f->holding_since_ms = now_ms(f);
+        advance(f, t);
+    }
     take_plan_all(t);
     enum status s = writing_open(f, t, &t->manifest, &w);
     s = writing_close(f, &w, s == STATUS_OK ? copy_with_pauses(f, t) : s);
+    s = f->is_holding ? end_holding(f, t, s) : s;
     if (s != STATUS_OK) {
         f->full_retry_ms = now_ms(f) + MIN(f->options.full_every_ms, FULL_RETRY_MS);
         return s;
     }
     f->full_retry_ms = 0;
     f->full = backup_file_of(&t->manifest);
-    if (is_first) {
-        advance(f, t);
-    }
     note(f, t, "DONE", t->id);
     return STATUS_OK;
 }

@@ -621,7 +621,7 @@ const struct option options_backup_table[] = {
      .help = "check one or more existing backups instead, without a cluster."},
     {"--follow", NULL, OPTION_FLAG, offsetof(struct options_backup, follows),
      .help = "take FILE as a directory, and write full backups and deltas to it until stopped.\n"
-             "The cluster needs a history-time that is longer than a full backup takes."},
+             "The cluster needs a history-time."},
     {"--every", "TIME", OPTION_DURATION, offsetof(struct options_backup, every_ms),
      .min = 10, .max = 24u * 3600000u, .fallback = "10s",
      .help = "with --follow: the time between two deltas"},

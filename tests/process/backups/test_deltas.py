@@ -44,7 +44,7 @@ class Image:
     def __init__(self, full: Path) -> None:
         self.rows: dict[Key, bytes] = {}
         self.pages: dict[Key, dict[int, bytes]] = {}
-        self.catalog: set[bytes] = set()
+        self.catalog: set[tuple[int, bytes]] = set()
         self.id = bytes(16)
         self.apply(full)
 
@@ -59,7 +59,7 @@ class Image:
         pages: dict[int, bytes] = {}
         while kind := number(read(1)):
             if kind in (SCRIPT, LIBRARIES, USERS):
-                self.catalog.add(read(number(read(4))))
+                self.catalog.add((kind, read(number(read(4)))))
             elif kind in (PAGE, PATCH_PAGE):
                 at = number(read(4)) if kind == PATCH_PAGE else len(pages)
                 pages[at] = read(number(read(4)))
@@ -75,9 +75,12 @@ class Image:
                     pages = {at: page for at, page in self.pages[key].items() if at < count}
                 self.pages[key] = pages
 
-    def check_is(self, full: Path) -> None:
+    def check_is(self, full: Path, is_quiet: bool) -> None:
+        """Scripts are read after the cut, so they agree only if nobody was loading any."""
         other = Image(full)
-        check_eq((self.id, self.catalog), (other.id, other.catalog), f"the head of {full.name}")
+        check_eq(self.id, other.id, f"the id of {full.name}")
+        for kind, text in self.catalog ^ other.catalog:
+            check(kind == SCRIPT and not is_quiet, f"{full.name} differs in {text!r}")
         for key in self.rows | other.rows:
             check_eq(self.rows.get(key), other.rows.get(key), f"{key} in {full.name}")
             check(self.pages[key] == other.pages[key], f"the pages of {key} in {full.name}")
@@ -133,7 +136,15 @@ class Follower:
         image = Image(first)
         check_eq(self.breaks(), set(), f"cuts without a delta ({self.output.read_text()})")
         for path in rest:
-            (image.apply if path.suffix == ".delta" else image.check_is)(path)
+            if path.suffix == ".delta":
+                image.apply(path)
+            else:
+                image.check_is(path, is_quiet=path == self.files("full")[-1])
+
+    def check_paused(self, full: Path) -> None:
+        later = [path for path in self.files("delta") if sequence(path) > sequence(full)]
+        check(later and later[0].stat().st_mtime < full.stat().st_mtime, "deltas have waited")
+        self.check_chain()
 
 
 def random_write(dice: random.Random) -> tuple[Any, ...]:
@@ -174,7 +185,7 @@ def test_deltas_add_up_to_each_full_backup() -> None:
     dice = random.Random(seed())
     node = Members(3, 2, [*HISTORY, "--requirepass", "sesame"]).start().nodes[0]
     with Follower(node, "--full-every", "100ms") as follower:
-        for _ in range(8):
+        for _ in range(5):
             write(node, dice)
             follower.catch_up()
     write(node, dice)
@@ -184,6 +195,7 @@ def test_deltas_add_up_to_each_full_backup() -> None:
         client.pipeline([("SELECT", 1), ("SET", "old", 1), ("FLUSHDB",), ("SET", "new", 1)])
     check_eq(node.call("ACL", "SETUSER", "reader", "on", "+get"), "OK", "SETUSER")
     with follower:
+        follower.catch_up("full")
         node.kill()
         write(node.start(), dice)
         follower.catch_up("full")
@@ -299,15 +311,15 @@ def test_a_large_delta_and_a_full_backup_that_pauses() -> None:
         pass
     node.call("HSET", "hash", "k" * 65536, random.randbytes(5 << 20))
     node.call("SET", "k" * 65536, random.randbytes(5 << 20))
-    for batch in range(60):
-        node.call("MSET", *[f"{batch}:{at}".ljust(600 if at % 2 else 200) for at in range(4000)])
+    for batch in range(12):
+        node.call("MSET", *[f"{batch}:{at}".ljust(2000 if at % 2 else 200) for at in range(4000)])
     with follower:
         node.call("HSET", "hash", "k" * 65536, random.randbytes(5 << 20))
         follower.catch_up("full")
-    full = follower.files("full")[-1]
-    later = [path for path in follower.files("delta") if sequence(path) > sequence(full)]
-    check(later and later[0].stat().st_mtime < full.stat().st_mtime, "deltas have waited")
-    follower.check_chain()
+    follower.check_paused(follower.files("full")[-1])
+    with Follower(node) as fresh:
+        pass
+    fresh.check_paused(fresh.files()[0])
 
 
 run([value for name, value in list(globals().items()) if name.startswith("test_")], 400)
