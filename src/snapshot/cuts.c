@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/units.h"
+#include "base/yield.h"
 #include "metrics/recent_events.h"
 #include "snapshot/flow.h"
 #include "snapshot/snapshots.h"
@@ -227,6 +228,10 @@ static enum status read_piece(struct store_visit *pass)
 {
     struct cut_read *r = container_of(pass, struct cut_read, pass);
     uint32_t piece_bytes = r->request.bytes * CUT_PIECE_CHUNKS;
+    /* A delta that yields to writers makes the next one larger, until the history is too short. */
+    if (r->request.subject != CUT_DATABASE) {
+        yield_begin(YIELD_NEVER);
+    }
     if (r->chunk.records.size == 0) {
         enum status status = frozen_group_read(&r->group, &r->request, &r->chunk);
         if (status != STATUS_OK) {
