@@ -206,7 +206,7 @@ TEST(foreign_and_newer_files_are_named)
         check_error(foreign[i][1]);
     }
     /* These are the format, the cipher, and costs of the key that are one beyond the limits. */
-    static const uint8_t fields[][2] = {{8, 2}, {10, 2}, {11, 18}, {11, 0}};
+    static const uint8_t fields[][2] = {{8, 2}, {10, 3}, {11, 18}, {11, 0}};
     for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
         make(SECRET, "");
         file.bytes.data[fields[i][0]] = fields[i][1];

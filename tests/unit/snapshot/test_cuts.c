@@ -165,6 +165,35 @@ TEST(a_frozen_group_has_the_engine_and_both_halves_of_the_write_buffer)
     end();
 }
 
+TEST(a_selection_gives_only_its_keys_and_pages)
+{
+    static const uint8_t pages[] = {1, 0, 0, 0, 4, 0, 0, 0, 5, 0, 0, 0};
+    struct buf keys = buf_empty(KIB);
+    begin();
+    put("", "left out", 2);
+    put_pages("c", "vwxyz");
+    put("a", "last", 2);
+    freeze(first);
+    cut_key_append(&keys, &(struct cut_key){.name = bytes_of_text("b")});
+    cut_key_append(&keys, &(struct cut_key){bytes_of_text("c"), {pages, sizeof pages}, true});
+    cut_key_append(&keys, &(struct cut_key){.name = bytes_of_text("c")});
+    cut_key_append(&keys, &(struct cut_key){bytes_of_text("a"), .is_patch = true});
+    struct cut_request r = {first, .subject = CUT_KEYS, .selection = buf_bytes(&keys)};
+    for (r.bytes = 1; r.bytes < 900; r.bytes += 7) {
+        CHECK_TEXT(pull(r), "b;c;w;z;c=;v;w;x;y;z;a=last;");
+    }
+    /* A client may send any position, and must not make the node give the backup up. */
+    for (uint8_t at[4] = {0}; at[0] <= keys.size + 1; at[0]++) {
+        r.at = (struct cut_position){{at, sizeof at}, UINT32_MAX, .has_key = true};
+        (void)pull(r);
+    }
+    r.subject = CUT_HISTORY;
+    CHECK_TEXT(pull(r), "");
+    CHECK_EQ(cuts_count_frozen(w.cuts), 1);
+    buf_deinit(&keys);
+    end();
+}
+
 TEST(chunks_of_any_size_give_the_same_records)
 {
     begin();
