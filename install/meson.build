@@ -16,7 +16,7 @@ custom_target(
     install: true,
     install_dir: get_option('datadir') / 'bash-completion/completions',
 )
-foreach unit : ['dougong', 'dougong-backup-follow']
+foreach unit : ['dougong', 'dougong-backup-follow', 'dougong-standby']
     configure_file(
         input: unit + '.service.in',
         output: unit + '.service',

@@ -34,6 +34,7 @@ INSTALLED = [
     "lib/libdougong-ring.so.0.1.0",
     "lib/pkgconfig/dougong-ring.pc",
     "lib/systemd/system/dougong-backup-follow.service",
+    "lib/systemd/system/dougong-standby.service",
     "lib/systemd/system/dougong.service",
     "lib/sysusers.d/dougong.conf",
     "share/bash-completion/completions/dougong",
