@@ -20,7 +20,7 @@
 
 #define GAP_MS 30000u
 #define YIELD_MS 1000u
-#define PAUSE_MS_MIN 100u
+#define PAUSE_MS_MIN 250u
 #define PAUSE_MS_MAX 60000u
 #define PAUSE_PER_SEARCH 10u
 /* A source's clock may be ahead by this without showing it, as its files take time to come. */
@@ -740,8 +740,12 @@ static enum status step_to_promotion(struct restore *restore)
 static enum status finish_files(struct replay *r)
 {
     struct error *error = &r->restore.link->error;
-    enum status s = blame_files(r, timeline_list(&r->timeline));
-    s = s == STATUS_OK ? run(r, step_to_last_file) : s;
+    enum status s = timeline_list(&r->timeline);
+    /* That may be a volume that is not mounted, and a promotion cannot be undone. */
+    if (s == STATUS_OK && r->timeline.listing.count == 0) {
+        s = error_set(error, STATUS_INCOMPLETE, "%s has no backups", r->options->directory->name);
+    }
+    s = s == STATUS_OK ? run(r, step_to_last_file) : blame_files(r, s);
     if (s == STATUS_OK || !r->restore.feed.has_bad_file) {
         return s;
     }
