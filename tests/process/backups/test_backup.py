@@ -270,6 +270,8 @@ def test_refusals() -> None:
     check_eq(info(node)["backup_frozen_groups"], 0, "frozen groups")
 
 
-run(
-    [value for name, value in list(globals().items()) if name.startswith("test_")], WATCHDOG_SECONDS
-)
+if __name__ == "__main__":
+    run(
+        [value for name, value in list(globals().items()) if name.startswith("test_")],
+        WATCHDOG_SECONDS,
+    )

@@ -57,6 +57,18 @@ TEST(restore_takes_files_up_to_the_limit_or_aborts)
     CHECK(says(options_parse_restore(type(OPTIONS_PATHS_MAX + 1, args), &o), "more than"));
 }
 
+TEST(restore_does_one_thing_with_one_directory)
+{
+    static struct options_restore o;
+    CHECK_EQ(PARSE(restore, &o, "--promote"), STATUS_OK);
+    CHECK_EQ(PARSE(restore, &o, "a", "--list", "--until", "@1"), STATUS_OK);
+    CHECK(says(PARSE(restore, &o, "a", "--promote", "--until", "@1"), "only one of"));
+    CHECK(says(PARSE(restore, &o, "a", "--promote", "--flush"), "neither"));
+    CHECK(says(PARSE(restore, &o, "a", "b", "--list"), "one directory"));
+    CHECK(says(PARSE(restore, &o, "--follow"), "one directory"));
+    CHECK(says(PARSE(restore, &o, "a", "--follow", "--lock-delay", "1s"), "to --promote"));
+}
+
 TEST(recover_needs_nodes_and_has_room_for_all)
 {
     static struct options_recover o;
