@@ -296,9 +296,17 @@ struct bytes image_ask(struct image *m, const char *format, ...)
     return image_run(m, 0, bytes_of(command, (size_t)size + 1));
 }
 
-void image_put_reads(struct bytes name, struct buf *out)
+bool image_hides_fields(const struct image *m, struct bytes name)
 {
-    static const char *const reads[IMAGE_KEY_READS] = {"DUMP", "PEXPIRETIME"};
+    struct omap_item item;
+    struct object object;
+    return omap_get(&m->objects, name, &item) && is_live(m, &item, &object) &&
+           expiry_has_come(object.fields.first_ms, m->now_ms);
+}
+
+void image_put_reads(struct bytes name, bool hides_fields, struct buf *out)
+{
+    const char *const reads[IMAGE_KEY_READS] = {hides_fields ? "HGETALL" : "DUMP", "PEXPIRETIME"};
     for (unsigned i = 0; i < IMAGE_KEY_READS; i++) {
         resp_write_array(out, 2);
         resp_write_bulk_text(out, reads[i]);
@@ -330,7 +338,7 @@ static bool is_same_key(struct image *a, struct image *b, struct bytes name)
 {
     struct buf reads;
     buf_init(&reads, SIZE_MAX / 2);
-    image_put_reads(name, &reads);
+    image_put_reads(name, image_hides_fields(a, name) || image_hides_fields(b, name), &reads);
     bool is_same = bytes_equal(image_run(a, name.data[0], buf_bytes(&reads)),
                                image_run(b, name.data[0], buf_bytes(&reads)));
     buf_deinit(&reads);

@@ -52,7 +52,9 @@ struct bytes image_ask(struct image *m, const char *format, ...)
 
 /* Appends IMAGE_KEY_READS commands that show all of an object. `name` is a key of `objects`. */
 #define IMAGE_KEY_READS 2u
-void image_put_reads(struct bytes name, struct buf *out);
+void image_put_reads(struct bytes name, bool hides_fields, struct buf *out);
+/* The DUMP of such a hash changes when its expired fields are purged. */
+bool image_hides_fields(const struct image *m, struct bytes name);
 /* Returns how many keys of the database have not expired. */
 uint64_t image_count(struct image *m, uint8_t database);
 /* Returns true if the two are equal but for versions and for the databases of the bit mask. */

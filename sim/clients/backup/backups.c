@@ -116,7 +116,7 @@ static void compare_database(struct image *m, struct tool *t, uint8_t database, 
     size_t head = reads->size;
     for (const struct omap_node *at = NULL; omap_next(&m->objects, &at, &item);) {
         if (item.key.data[0] == database) {
-            image_put_reads(item.key, reads);
+            image_put_reads(item.key, image_hides_fields(m, item.key), reads);
             count += IMAGE_KEY_READS;
         }
     }

@@ -1,5 +1,7 @@
 #include "sim/clients/deltas/archiver.h"
 
+#include <stdio.h>
+
 #include "base/mem.h"
 #include "sim/checkers/znodes/images.h"
 #include "sim/clients/deltas/churn.h"
@@ -27,8 +29,8 @@ static void on_sent(struct tool *t, const struct bytes *args, size_t arg_count)
         return;
     }
     if (bytes_equal_text(args[1], "CUT")) {
-        a->start = backups_note_start(a->backups);
-        a->zxid = a->znodes->zxid;
+        a->last_cut.start = backups_note_start(a->backups);
+        a->last_cut.zxid = a->znodes->zxid;
         if (prng_chance(&t->prng, 50)) {
             tool_strike(t);
         }
@@ -37,7 +39,7 @@ static void on_sent(struct tool *t, const struct bytes *args, size_t arg_count)
     }
 }
 
-static void judge(struct archiver *a, struct saved_moment *m)
+static void judge(struct archiver *a, struct saved_moment *m, const struct archiver_cut *cut)
 {
     struct world *world = a->tool.world;
     a->cuts = 0;
@@ -45,8 +47,8 @@ static void judge(struct archiver *a, struct saved_moment *m)
         world_fail(world, "the chain of deltas breaks without a reason");
     }
     if (!a->is_quiet) {
-        m->steps = backups_judge(a->backups, &m->image, &a->start);
-        if (zk_image_zxid(&m->image) < a->zxid ||
+        m->steps = backups_judge(a->backups, &m->image, &cut->start);
+        if (zk_image_zxid(&m->image) < cut->zxid ||
             !zk_image_is_modelled(&m->image, &a->znodes->tree)) {
             world_fail(world, "moment %u has a wrong tree of znodes", a->moments.last);
         }
@@ -64,7 +66,8 @@ static struct archiver *archiver_of(struct backup_directory *d)
 /* These calls are few beside those of the link, so each has a chance of its own to be the last. */
 static enum status pass(struct archiver *a, struct error *error)
 {
-    if (a->tool.faults->is_on && (a->moments.last > MOMENTS_AMID_FAULTS || prng_chance(&a->tool.prng, 20))) {
+    if (a->tool.faults->is_on &&
+        (a->moments.last > MOMENTS_AMID_FAULTS || prng_chance(&a->tool.prng, 20))) {
         tool_kill(&a->tool);
     }
     return tool_is_dead(&a->tool) ? error_set(error, STATUS_IO, "the tool is killed") : STATUS_OK;
@@ -99,9 +102,10 @@ static enum status create_file(struct backup_directory *d,
     struct archiver *a = archiver_of(d);
     enum status s = a->directory->create(a->directory, name, out_sink, error);
     if (s == STATUS_OK) {
-        omap_put(&a->names,
+        (void)snprintf(a->last_cut.name.text, sizeof a->last_cut.name.text, "%s", name);
+        omap_put(&a->writings,
                  bytes_of(out_sink, sizeof(void *)),
-                 blob_copy(bytes_of(name, strlen(name) + 1)));
+                 blob_copy(bytes_of(&a->last_cut, sizeof a->last_cut)));
     }
     return s;
 }
@@ -122,15 +126,18 @@ static enum status commit_file(struct backup_directory *d,
         discard_file(d, sink);
         return STATUS_IO;
     }
-    bool is_known = omap_get(&a->names, bytes_of(&sink, sizeof(void *)), &item);
+    bool is_known = omap_get(&a->writings, bytes_of(&sink, sizeof(void *)), &item);
     enum status s = a->directory->commit(a->directory, sink, error);
     ensure(is_known && s == STATUS_OK);
-    const char *name = (const char *)item.value->data;
-    struct saved_moment *m = moments_add(&a->moments,
-                                   name,
-                                   buf_bytes(backup_memory_directory_bytes(a->directory, name)));
+    struct archiver_cut cut;
+    memcpy(&cut, item.value->data, sizeof cut);
+    const char *name = cut.name.text;
+    struct saved_moment *m =
+        moments_add(&a->moments,
+                    name,
+                    buf_bytes(backup_memory_directory_bytes(a->directory, name)));
     if (m != NULL) {
-        judge(a, m);
+        judge(a, m, &cut);
     }
     return pass(a, error);
 }
@@ -267,7 +274,7 @@ static void run_quietly(void *ctx)
     }
     end_process(a);
     backup_compare(&a->moments.at[a->moments.last].image, t, DATABASE_MARKS);
-    for (unsigned i = 0; i < BACKUP_TOKENS; i++) {
+    for (unsigned i = 0; i < BACKUP_TOKENS && !tool_must_end(t); i++) {
         uint64_t token = backup_draw_token(t, i);
         a->backups->version_max = MAX(a->backups->version_max, token);
     }
@@ -315,7 +322,7 @@ void archiver_destroy(struct archiver *a)
         tool_deinit(&a->tool);
         tool_deinit(&a->churner);
         moments_deinit(&a->moments);
-        omap_deinit(&a->names);
+        omap_deinit(&a->writings);
         backup_memory_directory_destroy(a->directory);
         mem_free(a);
     }

@@ -10,6 +10,13 @@
 #include "sim/checkers/znodes/history.h"
 #include "sim/clients/backup/backups.h"
 
+/* This is what the clients knew when a cut was sent. Its files may be named after later cuts. */
+struct archiver_cut {
+    struct backup_start start;
+    int64_t zxid;
+    struct backup_file_name name;
+};
+
 struct archiver {
     struct moments moments;
     struct backups *backups; /* It lends its relay and its checks, and takes no backup. */
@@ -22,11 +29,10 @@ struct archiver {
     struct tool churner;
     struct backup_directory port;
     struct backup_directory *directory;
-    struct omap names; /* of the files that are being written, by their sinks */
+    struct omap writings; /* struct archiver_cut, by the sink of a file */
     struct backup_follow_options options;
     struct backup_follower *process;
-    struct backup_start start; /* of the last cut, like the next */
-    int64_t zxid;
+    struct archiver_cut last_cut;
     unsigned cuts;     /* attempts at the next moment */
     bool is_unsettled; /* The history is turned off and on, or kept too short. */
     bool has_recovered;

@@ -109,7 +109,7 @@ static size_t put_batch(const struct batch *b, struct buf *out)
 
 /* ---- judging --------------------------------------------------------------------------------- */
 
-/* Any reply will do if the clocks may disagree about an expiry. */
+/* Any reply will do if the clocks may disagree about an expiry, or fields may have been purged. */
 static bool explains(const struct batch *b, struct image *m, unsigned read)
 {
     struct bytes command = buf_bytes(&b->reads[read]);
@@ -118,6 +118,10 @@ static bool explains(const struct batch *b, struct image *m, unsigned read)
     m->now_ms = replayer_late_ms(b->replayer);
     bool is_explained = bytes_equal(blob_bytes(early), b->replies[read]) ||
                         !bytes_equal(blob_bytes(early), image_run(m, b->database, command));
+    struct buf name = buf_empty(BUF_UNBOUNDED);
+    is_explained |= b->replayer->may_be_open &&
+                    image_hides_fields(m, key_name(&name, b->database, b->keys[read]));
+    buf_deinit(&name);
     blob_unref(early);
     return is_explained;
 }
@@ -146,8 +150,8 @@ static void judge(struct batch *b, struct bytes replies, size_t commands, unsign
     }
     for (unsigned i = 0; i < b->count; i++) {
         if (!resp_reply_take(&replies, &b->replies[i])) {
- world_fail(world, "a read of a standby has too few replies");
-}
+            world_fail(world, "a read of a standby has too few replies");
+        }
     }
     unsigned found = find_moment(b, reached);
     if (found > r->copied) {

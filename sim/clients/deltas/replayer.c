@@ -290,7 +290,7 @@ static void run_last(void *ctx)
     }
     image_deinit(&image);
     relay_try(&r->old->backups->relay, t, moment->steps);
-    for (unsigned i = 0; i < BACKUP_TOKENS; i++) {
+    for (unsigned i = 0; i < BACKUP_TOKENS && !tool_must_end(t); i++) {
         if (backup_draw_token(t, i) <= r->old->backups->version_max) {
             world_fail(t->world, "a token is not above all of the old cluster");
         }
