@@ -92,7 +92,7 @@ enum status restore_persist(struct restore *r, enum status (*attempt)(struct res
     r->retry.is_hopeless = false;
     enum status s = r->has_connected ? STATUS_OK : client_connect(&r->retry);
     s = s == STATUS_OK ? client_persist(&r->retry, survey_and_attempt, r) : s;
-    if (feed_has_flights(&r->feed)) {
+    if (s != STATUS_OK && feed_has_flights(&r->feed)) {
         r->retry.is_connected = false; /* Their replies would be taken for those of others. */
     }
     return s;
