@@ -192,7 +192,8 @@ static enum status cut(struct backup_follower *f, struct take *t)
     for (uint32_t i = 0; i < m->range_count; i++) {
         with_history += m->ranges[i].history.offset > 0;
     }
-    if (with_history == 0) {
+    /* The groups begin their histories a moment after CONFIG SET has answered. */
+    if (with_history == 0 && m->settings.limit.history.time_ms == 0) {
         return error_set(
             &f->link->error,
             STATUS_INVALID,
