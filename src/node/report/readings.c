@@ -1,6 +1,7 @@
 #include "node/report/readings.h"
 
 #include "command/admin/cluster.h"
+#include "data/history.h"
 #include "data/topology.h"
 #include "format/zk_message.h"
 #include "front/zookeeper/port.h"
@@ -69,9 +70,23 @@ void readings_of_memory(struct readings *r)
     r->memory.fragmentation = used > 0 ? (double)resident / (double)used : 1.0;
 }
 
+static void read_history(struct readings *r)
+{
+    uint64_t start_ms = 0;
+    uint64_t now_ms = env_time_ms(r->node->env);
+    r->history_bytes = 0;
+    group_set_each(g, &r->node->held) {
+        const struct history *h = shard_history(r->node->groups[g].shard);
+        r->history_bytes += h->end - h->start;
+        start_ms = MAX(start_ms, h->start_ms);
+    }
+    r->history_age_ms = start_ms > 0 && start_ms < now_ms ? now_ms - start_ms : 0;
+}
+
 void readings_of_disk(struct readings *r)
 {
     r->ages = node_delta_ages(r->node);
+    read_history(r);
     r->pages = disk_page_counts(&r->node->disk);
     if (r->node->snapshots != NULL) {
         r->snapshots = *snapshots_stats(r->node->snapshots);
