@@ -119,6 +119,8 @@ void disk_watch_log(struct disk *d);
 void disk_reclaim(struct disk *d);
 /* Has that begin although the disk is not full. */
 void disk_reclaim_soon(struct disk *d);
+/* Does that only if enough has been deleted since the last time. */
+void disk_reclaim_deleted(struct disk *d);
 bool disk_is_reclaiming(const struct disk *d);
 /* Call this before the statistics are reset, so that the deletions counted so far are not lost. */
 void disk_reclaim_recount(struct disk *d);

@@ -56,6 +56,11 @@ static bool was_enough_deleted(const struct disk *d)
            d->stats->bytes_deleted - r->bytes_deleted > d->watch.reserve / DELETED_PART;
 }
 
+void disk_reclaim_deleted(struct disk *d)
+{
+    d->reclaim.is_wanted = d->reclaim.is_wanted || was_enough_deleted(d);
+}
+
 /* A birth state may yet be written, and no other generation of a child below it has rows. */
 static void append_retired_rows(const struct disk *d, uint32_t group, struct buf *drops)
 {

@@ -5,6 +5,10 @@
 #include "placement/planner.h"
 #include "placement/redundancy.h"
 #include "shard/evict/eviction.h"
+#include "shard/history/history.h"
+
+/* A history below this fraction of the reserve is not to blame for a short disk. */
+#define HISTORY_PART 8u
 
 uint64_t node_data_bytes(const struct node *node)
 {
@@ -69,9 +73,39 @@ static uint64_t limit_of_groups(const struct node *node, bool is_own)
     return lowest;
 }
 
+static bool has_much_history(const struct node *node)
+{
+    uint64_t bytes = 0;
+    group_set_each(g, &node->held) {
+        const struct history *h = shard_history(node->groups[g].shard);
+        bytes += h->end - h->start;
+    }
+    return bytes > node->disk.watch.reserve / HISTORY_PART;
+}
+
+/* For the history a disk is short a little earlier, so that it goes before any key (HISTORY-4). */
+static bool is_short_for_history(const struct node *node)
+{
+    const struct disk_watch *watch = &node->disk.watch;
+    return watch->free < watch->reserve / 100 * DISK_LIMIT_AMPLE_PERCENT &&
+           node_store_lasts(node) && has_much_history(node);
+}
+
+static void shorten_histories(struct node *node)
+{
+    group_set_each(g, &node->held) {
+        if (g < node->cluster.map->group_count && limit_of_group(node, g, 1) > 0) {
+            shard_history_note_short_disks(node->groups[g].shard);
+        }
+    }
+}
+
 static void heed_disks(struct node *node)
 {
     uint64_t lowest = lowest_told(node);
+    if (lowest > 0 && has_much_history(node)) {
+        shorten_histories(node);
+    }
     bool is_asked = lowest > 0 && lowest < DISK_LIMIT_WAITING;
     uint64_t limit = is_asked ? limit_of_groups(node, false) : 0;
     census_set_evictable_max(node->census, limit < DISK_LIMIT_WAITING ? limit : 0);
@@ -113,7 +147,12 @@ static void update_disk_limit(struct node *node)
                 watch->free,
                 limit->bytes);
     }
-    census_set_disk_limit(census, census->self, may_evict ? disk_limit_told(limit, &reading) : 0);
+    uint64_t told = may_evict ? disk_limit_told(limit, &reading) : 0;
+    if (told == 0 && is_short_for_history(node)) {
+        told = DISK_LIMIT_WAITING;
+        disk_reclaim_deleted(&node->disk);
+    }
+    census_set_disk_limit(census, census->self, told);
     if (limit->bytes != before || node->disk_limit_looks != watch->looks) {
         node->disk_limit_looks = watch->looks;
         census_set_disk_budget(census, disk_limit_budget(limit, &reading));

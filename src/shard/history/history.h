@@ -14,6 +14,8 @@ shard_fn shard_history_settle;
 void shard_history_split(struct shard *s, uint16_t group, struct group_state *child);
 MUST_CHECK enum status shard_history_validate_trim(struct bytes argument);
 shard_run_fn shard_history_trim;
+/* While the node keeps calling this, a leader halves the history every few seconds. */
+shard_fn shard_history_note_short_disks;
 
 /* read.c */
 MUST_CHECK enum status shard_history_validate_read(struct bytes argument);

@@ -8,6 +8,7 @@ struct retention {
     struct shard_timer timer; /* It runs at a leader while the history has records. */
     uint64_t proposal;        /* of the last trim; only one is in flight */
     uint64_t relieved_us;     /* when the last trim for a filling disk was proposed */
+    bool are_disks_short;     /* The node has said so since the timer last ran. */
 };
 
 shard_fn shard_history_watch;

@@ -2,6 +2,8 @@
  * Each entry ends by trimming the history to the settings, so all replicas do that alike and need
  * no message. A leader logs HISTORYTRIM only if no other entry comes, or if disks are filling.
  */
+#include <inttypes.h>
+
 #include "base/level.h"
 #include "keyspace/history.h"
 #include "shard/history/parts.h"
@@ -122,6 +124,8 @@ static void on_timer(struct shard *s)
 {
     const struct history *h = &s->state.history;
     struct retention *r = s->retention;
+    bool is_short = r->are_disks_short;
+    r->are_disks_short = false;
     shard_history_watch(s);
     if (!replica_is_leader(s->replica) || r->proposal > s->proposals.applied ||
         shard_is_out_of_space(s)) {
@@ -129,10 +133,15 @@ static void on_timer(struct shard *s)
     }
     uint64_t now_us = env_now_us(s->env);
     uint64_t offset = 0; /* By then the settings may be others, so age is left to the entry. */
-    if (shard_space(s) != SHARD_SPACE_ENOUGH && h->end - h->start > RELIEF_BYTES_MIN &&
+    if (is_short && h->end - h->start > RELIEF_BYTES_MIN &&
         now_us - r->relieved_us >= RELIEF_MS * MS_US) {
         r->relieved_us = now_us;
         offset = h->start + (h->end - h->start) / 2;
+        env_log(s->env,
+                ENV_LEVEL_WARNING,
+                "trimming the history for a short disk group=%u bytes_left=%" PRIu64,
+                (unsigned)s->options.group,
+                h->end - offset);
     } else if (outdated_end(s, shard_now_ms(s)) == h->start) {
         return;
     }
@@ -140,6 +149,11 @@ static void on_timer(struct shard *s)
     struct bytes argument = bytes_of(number, sizeof number);
     put_u64_le(number, offset);
     r->proposal = shard_gather_own(s, COMMAND_ID_HISTORYTRIM, 0, &argument, 1);
+}
+
+void shard_history_note_short_disks(struct shard *s)
+{
+    s->retention->are_disks_short = shard_timer_runs(&s->retention->timer);
 }
 
 void shard_history_watch(struct shard *s)
