@@ -10,6 +10,7 @@ fuzz_targets = {
     'dump': 'command',
     'entry': 'format',
     'forward': 'router',
+    'history': 'format',
     'libraries': 'sandbox',
     'lineage': 'cluster',
     'load': 'cluster',

@@ -186,6 +186,7 @@ unit_tests = {
         'shard_leases',
         'shard_runahead',
         'shard_limit',
+        'shard_history',
         'shard_level',
         'shard_loading',
         'shard_locks',

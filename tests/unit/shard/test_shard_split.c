@@ -1,4 +1,6 @@
 /* Tests SPLIT, and a parent and its child that share a home (SPLIT-1 to SPLIT-5, SPLIT-8). */
+#include <stdio.h>
+
 #include "txn_world.h"
 
 /* The keys b and c lie below the border, and a and d above it. */
@@ -191,6 +193,31 @@ TEST(the_child_inherits_versions_and_time)
     CHECK_EQ(child.shard->state.operations, parent.shard->state.operations);
     CHECK_EQ(child.shard->state.time_ms, parent.shard->state.time_ms);
     CHECK_EQ(answered_at(&child, "a"), deleted);
+    stop();
+}
+
+TEST(the_history_leads_to_the_child_and_each_drops_its_own)
+{
+    static char text[2 * HISTORY_ROW_BYTES];
+    struct history_record record;
+    start();
+    shard_offer_limit(parent.shard,
+                      &(struct evict_settings){1, .databases = 1, .history.time_ms = 60000});
+    world_settle(&parent);
+    split();
+    struct decoder d = decoder_of(history_tail(shard_history(parent.shard)));
+    history_record_decode(&d, &record);
+    CHECK(decoder_is_done(&d) && record.child == CHILD && record.slots.first == BORDER);
+    CHECK(history_point_equal(record.birth, history_end(shard_history(child.shard))));
+    (void)snprintf(text, sizeof text, "SET {b}%0*d 1", (int)HISTORY_ROW_BYTES, 0);
+    check_command(&parent, text, OK);
+    text[strlen("SET {")] = 'a';
+    check_command(&child, text, OK);
+    struct bytes of_parent = bytes_of("\0\3\0\0\0\0u", 7);
+    CHECK_EQ(rows_between(of_parent, bytes_of("\0\4", 2)), 1);
+    shard_drop_state(parent.shard);
+    CHECK_EQ(rows_between(of_parent, bytes_of("\0\4", 2)), 0);
+    CHECK_EQ(rows_between(bytes_of("\0\4\0\0\0\1u", 7), bytes_of("\0\5", 2)), 1);
     stop();
 }
 
