@@ -90,6 +90,7 @@ void testbed_add_machine(struct testbed *t)
     struct sim_env_options options = {
         .log_segment_bytes = o->log_segment_bytes,
         .log_segments = o->log_segments,
+        .piece_keys = o->piece_keys,
         .cache_memory = o->cache_memory,
         .buffer_memory = LIMIT_BUFFER_MEMORY_BYTES,
         .disk_reserve = 4 * MIB,

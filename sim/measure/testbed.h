@@ -22,6 +22,7 @@ struct testbed_options {
     uint64_t latency_us_max;
     uint64_t log_segment_bytes; /* This and the rest are as in sim_env_options. */
     uint32_t log_segments;
+    uint32_t piece_keys;
     uint64_t cache_memory;
     uint64_t turn_us;
     bool has_zookeeper;

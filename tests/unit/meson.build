@@ -269,6 +269,7 @@ unit_tests = {
         'disk',
         'evicted_lists',
         'far_apart',
+        'far_cuts',
         'linearizability',
         'five_copies',
         'full_links',

@@ -261,7 +261,10 @@ struct txn_observer {
 
 /* A backup's cut keeps this (vote/cut.c). */
 struct txn_cut {
-    unsigned probes;    /* the rounds of probes that this attempt has begun */
+    unsigned probes;     /* the rounds of probes that this attempt has begun */
+    unsigned busy_probe; /* the last of them that has found a large transaction committing, or 0 */
+    uint32_t busy_group; /* where that was */
+    uint64_t begun_us;
     uint64_t probed_us; /* when the last of them began */
     size_t replies_at;  /* where its answer begins in the request's replies */
 };

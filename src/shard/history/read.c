@@ -114,7 +114,8 @@ static enum status read_items(struct reading *r, struct history_reply *reply)
 static bool has_votes(const struct shard *s)
 {
     for (struct prepared p = {0}; participant_next_prepared(s->state.participant, &p);) {
-        if (p.record.effects.size > 0 || p.record.work.size > 0 || p.record.piece > 0) {
+        bool may_write = p.record.effects.size > 0 || p.record.work.size > 0 || p.record.piece > 0;
+        if (may_write && !participant_is_tentative(s->state.participant, &p)) {
             return true;
         }
     }

@@ -2,6 +2,7 @@
  * DOUGONG CUT freezes the group for a backup. It locks all databases, so a transaction of it finds
  * all groups in one state of the serial history (BACKUP-1).
  */
+#include "base/level.h"
 #include "base/mem.h"
 #include "command/admin/cluster.h"
 #include "format/partial_cut.h"
@@ -10,12 +11,15 @@
 #include "shard/txn/participant.h"
 #include "snapshot/cuts.h"
 
-/* All votes that are open now are stranded. Sequenced ones may share their keys. */
+/* All votes that are open now are stranded or tentative. Sequenced ones may share their keys. */
 static void append_doubts(const struct shard *s, struct buf *out)
 {
     struct doubts *doubts = mem_alloc_zero(sizeof *doubts);
     struct omap listed = {0};
     for (struct prepared p = {0}; participant_next_prepared(s->state.participant, &p);) {
+        if (s->state.level >= LEVEL_HISTORY && participant_is_tentative(s->state.participant, &p)) {
+            continue;
+        }
         struct bytes rest = p.record.locks;
         struct txn_lock lock;
         for (struct bytes at = rest; txn_lock_next(&rest, &lock); at = rest) {

@@ -12,8 +12,13 @@
  * takes no locks. When its time is up it merely goes on waiting.
  *
  * A partial cut does not wait for stranded votes, and takes its locks beside theirs.
+ *
+ * From LEVEL_HISTORY every cut passes tentative pieces in the same way, so it waits only for large
+ * transactions that are committing (BACKUP-13). Its probes close a *gate* for further pieces, so
+ * that those do not follow each other without an end (BACKUP-14).
  */
 #include "base/endian.h"
+#include "base/level.h"
 #include "shard/txn/parts.h"
 
 /* A cut waits so long for a large transaction, so that it also gets between two in a row. */
@@ -33,15 +38,21 @@ static struct lost_groups lost_groups_in(struct shard *s, const struct txn_work 
     return lost_groups_of(is_partial ? s->body_args.list[3] : (struct bytes){0});
 }
 
-static bool are_all_stranded(const struct shard *s,
-                             const struct lost_groups *lost,
-                             bool only_pieces)
+static const struct lost_groups none_lost;
+
+static bool passes_tentative(const struct shard *s)
 {
-    if (lost->count == 0) {
+    return s->state.level >= LEVEL_HISTORY;
+}
+
+static bool passes_all(const struct shard *s, const struct lost_groups *lost, bool only_pieces)
+{
+    if (lost->count == 0 && !passes_tentative(s)) {
         return false;
     }
     for (struct prepared p = {0}; participant_next_prepared(s->state.participant, &p);) {
-        if ((p.record.piece > 0 || !only_pieces) && !lost_groups_strand(lost, &p.record)) {
+        if ((p.record.piece > 0 || !only_pieces) && !lost_groups_strand(lost, &p.record) &&
+            !(passes_tentative(s) && participant_is_tentative(s->state.participant, &p))) {
             return false;
         }
     }
@@ -51,11 +62,75 @@ static bool are_all_stranded(const struct shard *s,
 bool cut_passes_votes(struct shard *s, const struct txn_work *work)
 {
     struct lost_groups lost = lost_groups_in(s, work);
-    return are_all_stranded(s, &lost, false);
+    return passes_all(s, &lost, false);
 }
+
+bool cut_passes_plainly(const struct shard *s, const struct command *command)
+{
+    return COMMAND_ID_IS_CUT(command->id) && passes_all(s, &none_lost, false);
+}
+
+/* No conflict of locks would stop a head whose keys are locked by its own pieces. */
+bool cut_bars_head(const struct shard *s, const struct txn_work *work)
+{
+    return (work->flags & TXN_IS_LARGE) != 0 && work->piece == 0 && passes_tentative(s) &&
+           cut_has_locks(s);
+}
+
+bool cut_meets_large(const struct shard *s)
+{
+    return passes_tentative(s) && participant_has_pieces(s->state.participant) &&
+           !passes_all(s, &none_lost, true);
+}
+
+/* ---- the gate -------------------------------------------------------------------------------- */
+
+/* Further probes do not prolong it, so each piece gets through within that time. */
+static void close_gate(struct shard *s)
+{
+    if (passes_tentative(s) && !shard_timer_runs(&s->cut->gate) && s->options.group != 0) {
+        shard_timer_start(s,
+                          &s->cut->gate,
+                          lock_queue_recheck,
+                          env_patience_ms(s->env, WAIT_MS, WAIT_TRIPS));
+        lock_queue_update(s);
+    }
+}
+
+static bool is_probe(const struct shard *s, const struct command *command)
+{
+    struct txn_order order;
+    return command->id == COMMAND_ID_TXNMARK &&
+           txn_order_read(s->args.list[1], &order) == STATUS_OK && order.watermark == 0;
+}
+
+bool cut_hold_delays_large(const struct shard *s, const struct command *command)
+{
+    bool is_closed = shard_timer_runs(&s->cut->gate);
+    if ((!is_closed && !cut_holds_votes(s->cut)) || !passes_tentative(s)) {
+        return false;
+    }
+    struct txn_work work = lock_queue_prepare_of(s, command);
+    if ((work.flags & TXN_IS_LARGE) == 0) {
+        return false;
+    }
+    if (work.piece == 0) {
+        return s->cut->phase == CUT_LOCKS; /* Before that, the cut may wait for it elsewhere. */
+    }
+    if ((work.flags & TXN_WAITS_FOR_LOCKS) != 0) {
+        return s->options.group == 1; /* Later it has locks, for which writers are waiting. */
+    }
+    return work.body.size + work.compares.size > 0; /* Renewals must not be late (PIECE-5). */
+}
+
+/* ---- phases ---------------------------------------------------------------------------------- */
 
 void cut_hold_end(struct shard *s)
 {
+    if (shard_timer_runs(&s->cut->gate)) {
+        env_timer_stop(s->env, &s->cut->gate.timer);
+        lock_queue_wake(s);
+    }
     if (s->cut->phase != CUT_NONE) {
         s->cut->phase = CUT_NONE;
         s->cut->release = 0;
@@ -103,6 +178,8 @@ void cut_hold_submit(struct shard *s, const struct command *command)
     struct txn_work work = {.hold_ms = COMMAND_ID_IS_CUT(command->id) ? TXN_CUT_HOLD_MS : 0};
     if (command->id == COMMAND_ID_TXNPREPARE) {
         work = shard_work_in(s->args.list[1]);
+    } else if (is_probe(s, command) || (work.hold_ms > 0 && cut_meets_large(s))) {
+        close_gate(s);
     }
     if (work.hold_ms == 0 || s->cut->phase != CUT_NONE || s->is_stopped ||
         (work.id.sequence > 0 && shard_txn_state(s, &work.id) != TXN_STATE_NONE)) {
@@ -164,8 +241,7 @@ void cut_hold_update(struct shard *s)
         h->phase = CUT_LOCKS;
         release(s);
     } else if (h->phase == CUT_WAITS && !s->lock_queue->is_inheriting && !would_lapse(s) &&
-               (!participant_has_pieces(s->state.participant) ||
-                are_all_stranded(s, &h->lost, true))) {
+               (!participant_has_pieces(s->state.participant) || passes_all(s, &h->lost, true))) {
         enter(s, CUT_DRAINS, h->hold_ms);
     }
 }
@@ -186,8 +262,9 @@ void cut_hold_flush(struct shard *s)
 
 bool cut_hold_delays(const struct shard *s, const struct txn_work *cut, bool are_databases_free)
 {
-    bool is_drained = are_databases_free ||
-                      (!lock_queue_expects_votes(s) && are_all_stranded(s, &s->cut->lost, false));
+    bool expects_votes = lock_queue_expects_votes(s) &&
+                         (!passes_tentative(s) || s->cut->last_vote > s->proposals.applied);
+    bool is_drained = are_databases_free || (!expects_votes && passes_all(s, &s->cut->lost, false));
     return is_current(s->cut, &cut->id) &&
            (s->cut->phase == CUT_WAITS || (s->cut->phase == CUT_DRAINS && !is_drained));
 }

@@ -76,7 +76,8 @@ static bool may_hold_writes(const struct shard *s)
     const struct lock_queue *h = s->lock_queue;
     return h->is_inheriting || s->split.hold != SPLIT_HOLDS_NONE || h->tail_count > 0 ||
            h->write_count > 0 || h->reserved.names.count > 0 || script_keys_are_held(s) ||
-           s->cut->phase != CUT_NONE || participant_prepared_count(s->state.participant) > 0;
+           s->cut->phase != CUT_NONE || shard_timer_runs(&s->cut->gate) ||
+           participant_prepared_count(s->state.participant) > 0;
 }
 
 void lock_queue_update(struct shard *s)
@@ -344,6 +345,7 @@ bool lock_queue_expect(struct shard *s, struct proposal *p, const struct shard_c
         h->tail_sequenced++;
     }
     h->tail_count++;
+    s->cut->last_vote = work.piece == 0 ? p->number : s->cut->last_vote;
     s->checks_locks = true;
     (void)shard_each_key(s, c, expect_key, p);
     for (uint8_t i = 0; i < DATABASES_STORED; i++) {
@@ -465,6 +467,9 @@ static bool must_wait(struct shard *s, const struct shard_request *r, const stru
 {
     struct lock_queue *h = s->lock_queue;
     h->ticket = r->write.ticket;
+    if (cut_hold_delays_large(s, c->command)) {
+        return true;
+    }
     if (!may_wait(s, c->command)) {
         return false;
     }
@@ -489,6 +494,9 @@ static bool must_wait(struct shard *s, const struct shard_request *r, const stru
     if (split_holds(&s->split, c->command) ||
         (cut_holds_votes(s->cut) && c->command->id == COMMAND_ID_TXNRESERVE)) {
         return true;
+    }
+    if (cut_passes_plainly(s, c->command) && s->cut->last_vote <= s->proposals.applied) {
+        return false;
     }
     return !are_databases_free(s, databases) ||
            (are_databases_wanted(s, databases) && (work.flags & TXN_IS_LARGE) != 0) ||
@@ -541,8 +549,9 @@ static void enqueue_write(struct shard *s, struct shard_request *r, const struct
     if (r->order_token != 0) {
         omap_put(&h->names, order_token_name(h, r->order_token), NULL);
     }
-    bool gives_way =
-        COMMAND_ID_IS_CUT(c->command->id) || lock_queue_prepare_of(s, c->command).hold_ms > 0;
+    bool gives_way = COMMAND_ID_IS_CUT(c->command->id) ||
+                     lock_queue_prepare_of(s, c->command).hold_ms > 0 ||
+                     cut_hold_delays_large(s, c->command);
     uint32_t databases = gives_way ? 0 : shard_any_database(shard_databases(s, c));
     for (uint8_t i = 0; i < DATABASES_STORED; i++) {
         if ((databases & 1u << i) != 0) {
@@ -550,7 +559,9 @@ static void enqueue_write(struct shard *s, struct shard_request *r, const struct
         }
     }
     r->write.age_ms = age_of(s, c->command);
-    (void)shard_each_key(s, c, add_name, s);
+    if (!gives_way) {
+        (void)shard_each_key(s, c, add_name, s);
+    }
     stand_in_line(h, r);
     h->write_count++;
     h->write_bytes += r->bytes.size;
@@ -641,16 +652,21 @@ static bool is_readable(void *ctx, uint8_t database, struct bytes key, bool is_w
  * transactions prepared later, so it waits only for those that were prepared when it first got
  * here, and for any whose pieces are being committed (PIECE-3).
  */
-static bool are_databases_readable(struct shard *s, struct shard_request *r, uint32_t databases)
+static bool are_databases_readable(struct shard *s,
+                                   struct shard_request *r,
+                                   const struct shard_command *c)
 {
-    if (!shard_has_locks_in(s, databases) ||
+    if (!shard_has_locks_in(s, shard_databases(s, c).read) ||
         (cut_has_locks(s) && participant_prepared_count(s->state.participant) == 1)) {
         return true; /* A cut changes nothing, but a stranded vote beside it may. */
     }
     if (r->read.vote == 0) {
         r->read.vote = s->votes->last;
     }
-    return shard_txn_oldest_vote(s) > r->read.vote && !shard_txn_is_between_pieces(s);
+    bool is_awaited = c->command->argument == ARGUMENT_HISTORY
+                          ? shard_prepared_has_firm(s, r->read.vote)
+                          : shard_txn_oldest_vote(s) <= r->read.vote;
+    return !is_awaited && !shard_txn_is_between_pieces(s);
 }
 
 bool lock_queue_may_change(struct shard *s, uint8_t database, struct bytes key)
@@ -672,8 +688,7 @@ bool lock_queue_permits(struct shard *s, const struct shard_command *c)
 
 static bool is_read_free(struct shard *s, struct shard_request *r, const struct shard_command *c)
 {
-    return are_databases_readable(s, r, shard_databases(s, c).read) &&
-           shard_each_key(s, c, is_readable, s);
+    return are_databases_readable(s, r, c) && shard_each_key(s, c, is_readable, s);
 }
 
 bool lock_queue_has_order_token(struct shard *s, uint64_t order_token)

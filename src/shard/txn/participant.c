@@ -638,7 +638,7 @@ static bool is_cut(struct bytes locks)
 
 /*
  * Returns true unless the record is prepared and conflicts with a lock already loaded. A piece may
- * share a database with its head and the other pieces, and a partial cut with any vote.
+ * share a database with its head and the other pieces, and a cut with any vote.
  */
 static bool can_lock(const struct participant *p, const struct txn_record *record)
 {

@@ -147,6 +147,14 @@ struct prepared {
 };
 /* Steps through them in id order, from all zeros on. The table must not change meanwhile. */
 bool participant_next_prepared(const struct participant *p, struct prepared *inout);
+/* A piece is *tentative* unless its head has a yes here. Then no group can have committed it. */
+static inline bool participant_is_tentative(const struct participant *p,
+                                            const struct prepared *vote)
+{
+    enum txn_state head =
+        vote->record.piece > 0 ? participant_state(p, &vote->head) : TXN_STATE_YES;
+    return head != TXN_STATE_YES && head != TXN_STATE_COMMITTED;
+}
 
 /* ---- the table as rows, for write-backs and snapshots (docs/internals/disk-format.md)
  * ------------------ */

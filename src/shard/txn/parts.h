@@ -105,6 +105,8 @@ struct cut_hold {
     bool has_lapsed;  /* That is in the log, so what is logged now finds no lock of this cut. */
     struct lost_groups lost;  /* none unless the cut is partial */
     struct shard_timer timer; /* Invariant: it runs in WAITS and DRAINS, and never in NONE. */
+    struct shard_timer gate;  /* While it runs, large transactions get no further (BACKUP-14). */
+    uint64_t last_vote;       /* the last proposal with a PREPARE that is no piece */
 };
 
 static inline bool cut_holds_votes(const struct cut_hold *h)
@@ -114,8 +116,16 @@ static inline bool cut_holds_votes(const struct cut_hold *h)
 
 /* Returns true if a cut has locked all databases in the applied state. */
 bool cut_has_locks(const struct shard *s);
-/* Returns true for the PREPARE of a partial cut that meets only stranded votes (BACKUP-12). */
+/* Returns true if the PREPARE of a cut need not wait for any open vote (BACKUP-12, BACKUP-13). */
 bool cut_passes_votes(struct shard *s, const struct txn_work *work);
+/* Returns true if this is the plain command of a cut, and the same holds for it. */
+bool cut_passes_plainly(const struct shard *s, const struct command *command);
+/* Returns true if this is the head of a large transaction, and a cut has passed it. */
+bool cut_bars_head(const struct shard *s, const struct txn_work *work);
+/* Returns true if a cut would have to wait for a large transaction. */
+bool cut_meets_large(const struct shard *s);
+/* Returns true if the command in s->args is of a large transaction, and waits for a cut. */
+bool cut_hold_delays_large(const struct shard *s, const struct command *command);
 /* Moves on to the phase that the applied state allows. It may gather a command. */
 void cut_hold_update(struct shard *s);
 /* Returns true if the PREPARE of a cut has to stay in the lock queue. */
@@ -133,6 +143,8 @@ struct vote_ages {
 };
 
 void shard_prepared_init(struct shard *s);
+/* Returns true if a vote up to this number is open, other than a tentative piece. */
+bool shard_prepared_has_firm(const struct shard *s, uint64_t number);
 /* These note that a yes vote, or its outcome, has been applied just now. */
 void shard_prepared_add(struct shard *s, const struct txn_work *work);
 void shard_prepared_remove(struct shard *s, const struct txn_id *id);

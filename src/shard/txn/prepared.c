@@ -62,6 +62,19 @@ uint64_t shard_txn_oldest_vote(const struct shard *s)
     return oldest;
 }
 
+bool shard_prepared_has_firm(const struct shard *s, uint64_t number)
+{
+    for (struct prepared p = {0}; participant_next_prepared(s->state.participant, &p);) {
+        struct omap_item item;
+        if (!participant_is_tentative(s->state.participant, &p) &&
+            (!omap_get(&s->votes->since, txn_id_name(&p.id), &item) ||
+             get_u64_le(item.value->data + SINCE_NUMBER) <= number)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool shard_txn_is_between_pieces(const struct shard *s)
 {
     for (struct prepared p = {0}; participant_next_prepared(s->state.participant, &p);) {

@@ -407,7 +407,7 @@ static enum status compute_vote(struct shard *s, struct vote *v, uint64_t seed)
     bool meets = false;
     bool is_heavy = false;
     struct comparison found;
-    if ((v->work->flags & TXN_MUST_NOT_OVERTAKE) != 0) {
+    if ((v->work->flags & TXN_MUST_NOT_OVERTAKE) != 0 || cut_bars_head(s, v->work)) {
         reached("shard: a PREPARE does not overtake what waits");
         return give_no(s, v, TXN_STATE_NO_CONFLICT, (struct bytes){0});
     }
@@ -758,6 +758,7 @@ enum status shard_order_apply(struct shard *s, const struct command_call *call)
         break;
     default:
         ensure(call->command->id == COMMAND_ID_TXNMARK);
+        prepared = cut_meets_large(s) ? 1 : 0;
     }
     exec_answer(call->reply, &(struct txn_answer){.prepared = prepared});
     return status;
@@ -782,7 +783,7 @@ static bool key_is_free(void *ctx, uint8_t database, struct bytes key, bool is_w
 bool shard_txn_blocks(struct shard *s, const struct shard_command *c)
 {
     if (!command_has_trait(c->command, TRAIT_NEEDS_FREE_KEYS) ||
-        c->command->id == COMMAND_ID_EXPIRE_DUE) {
+        c->command->id == COMMAND_ID_EXPIRE_DUE || cut_passes_plainly(s, c->command)) {
         return false;
     }
     if (c->command->argument == ARGUMENT_LOCKS) {

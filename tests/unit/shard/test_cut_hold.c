@@ -140,6 +140,88 @@ TEST(a_release_spares_other_votes_and_bars_a_late_cut)
     world_stop(&w);
 }
 
+/* ---- large transactions (BACKUP-13, BACKUP-14) ----------------------------------------------- */
+
+static void ask_large(struct shard_world *w, struct ask *a, uint32_t piece, const char *text)
+{
+    struct work k;
+    work_init(&k);
+    work_add(&k, 0, text);
+    k.work.flags = TXN_IS_LARGE;
+    k.work.piece = piece;
+    ask_work(w, a, COMMAND_ID_TXNPREPARE, &k, 1 + piece);
+    work_deinit(&k);
+    pass(w, 0);
+}
+
+static void start_large(struct shard_world *w, const char *piece)
+{
+    struct ask a;
+    world_start(w);
+    shard_raise_level(w->shard, LEVEL_HISTORY);
+    world_settle(w);
+    ask_large(w, &a, 1, piece);
+    check_vote(&a, TXN_STATE_YES);
+}
+
+TEST(a_cut_passes_a_tentative_piece_whose_head_then_waits)
+{
+    struct shard_world w;
+    struct ask a;
+    start_large(&w, "DBSIZE");
+    ask_cut(&w, &a, CUT);
+    check_vote(&a, TXN_STATE_YES);
+    ask_large(&w, &a, 0, "SET k 1");
+    CHECK(!a.is_done);
+    check_order(&w, RELEASE, CUT, 0, TXN_STATE_YES);
+    check_vote(&a, TXN_STATE_YES);
+    world_stop(&w);
+}
+
+TEST(a_head_that_is_logged_under_a_cut_votes_no)
+{
+    struct shard_world w;
+    struct ask a;
+    start_large(&w, "DBSIZE");
+    ask_cut(&w, &a, CUT);
+    check_vote(&a, TXN_STATE_YES);
+    cut_hold_end(w.shard); /* A new leader knows as little. */
+    ask_large(&w, &a, 0, "SET k 1");
+    check_vote(&a, TXN_STATE_NO_CONFLICT);
+    world_stop(&w);
+}
+
+TEST(a_cut_waits_for_the_last_piece_of_a_commit)
+{
+    struct shard_world w;
+    struct ask a;
+    start_large(&w, "SET piece 1");
+    ask_large(&w, &a, 0, "SET head 1");
+    check_vote(&a, TXN_STATE_YES);
+    check_order(&w, COMMAND_ID_TXNCOMMIT, 1, 0, TXN_STATE_YES);
+    ask_cut(&w, &a, CUT);
+    CHECK(!a.is_done);
+    check_order(&w, COMMAND_ID_TXNCOMMIT, 1, 0, TXN_STATE_COMMITTED);
+    check_vote(&a, TXN_STATE_YES);
+    world_stop(&w);
+}
+
+TEST(probes_hold_a_piece_for_two_seconds_and_no_writer_behind_it)
+{
+    struct shard_world w;
+    struct ask a;
+    start_large(&w, "SET piece 1");
+    check_order(&w, COMMAND_ID_TXNMARK, 0, 0, TXN_STATE_NONE);
+    ask_large(&w, &a, 2, "SET k 1");
+    check_command(&w, "SET k 2", OK);
+    pass(&w, 1999);
+    check_order(&w, COMMAND_ID_TXNMARK, 0, 0, TXN_STATE_NONE);
+    CHECK(!a.is_done);
+    pass(&w, 1);
+    check_vote(&a, TXN_STATE_YES);
+    world_stop(&w);
+}
+
 /* ---- partial cuts (BACKUP-12) ---------------------------------------------------------------- */
 
 static void ask_partial_cut(struct shard_world *w, struct ask *a, unsigned lost)

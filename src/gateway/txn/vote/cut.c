@@ -3,7 +3,8 @@
  * participant, and may end its locks whenever it likes (shard/txn/lock_queue.h).
  *
  *   1. All groups log a probe that locks nothing. That finds those that hang (BACKUP-2), and tells
- *      how long a round through the logs takes.
+ *      how long a round through the logs takes. Probes go on while they find a large transaction
+ *      committing, because that may take longer than a cut may hold anybody up (BACKUP-14).
  *   2. All get their PREPARE at once, except that much slower groups go first.
  *   3. When all have voted, all get TXNRELEASE. If each still had its locks then, all were locked
  *      at one moment, and only then is the cut used (BACKUP-8).
@@ -16,10 +17,13 @@
 
 /* A group's fastest probe counts, so that one stall does not raise the bound. */
 #define PROBES 2u
+/* Near groups would otherwise log a thousand probes a second beside a long commit. */
+#define PROBE_PAUSE_MS 20u
 /* An open vote may take three rounds to end, and the cut takes one or two. One is to spare. */
 #define HOLD_ROUNDS 6u
 /* A group is fast if the slowest takes this many times as long. */
 #define FAST_FACTOR 4u
+#define IS_BUSY "is busy with a long transaction or another backup"
 
 bool txn_is_cut(const struct txn *t)
 {
@@ -30,6 +34,19 @@ bool txn_is_cut(const struct txn *t)
 /* ---- probes ---------------------------------------------------------------------------------- */
 
 static void probe(struct txn *t);
+
+static void probe_again(struct txn *t)
+{
+    if (env_now_us(t->m->env) - t->cut.begun_us < txn_timeout_ms(t->m) * MS_US) {
+        reached("cut: it probes until a large transaction has committed");
+        txn_pause(t, probe, PROBE_PAUSE_MS);
+        return;
+    }
+    t->cut.replies_at = t->request->replies->size;
+    t->outcome = TXN_COMMITTED;
+    txn_cut_give_way(t, t->cut.busy_group, IS_BUSY);
+    txn_finish(t, t->outcome);
+}
 
 static void on_probed(struct call *c)
 {
@@ -52,11 +69,18 @@ static void on_probed(struct call *c)
     if (t->cut.probes == 1 || took_us < reading->round_us) {
         reading->round_us = took_us;
     }
+    /* What a partial cut finds may be stranded. */
+    if (answer.prepared > 0 && t->plan.commands[0].command->id != COMMAND_ID_PARTIALCUT) {
+        t->cut.busy_probe = t->cut.probes;
+        t->cut.busy_group = t->plan.groups[reading - t->readings].group;
+    }
     if (t->reads_busy > 0 || txn_is_dropped(t)) {
         return;
     }
     txn_extend_deadline(t);
-    if (t->cut.probes < PROBES) {
+    if (t->cut.probes == t->cut.busy_probe) {
+        probe_again(t);
+    } else if (t->cut.probes < PROBES) {
         probe(t);
     } else {
         txn_vote(t);
@@ -83,7 +107,7 @@ void txn_cut_begin(struct txn *t)
 {
     txn_create_reads(t);
     txn_enter(t, TXN_PHASE_READING);
-    t->cut.probes = 0;
+    t->cut = (struct txn_cut){.begun_us = env_now_us(t->m->env)};
     probe(t);
 }
 
@@ -139,7 +163,7 @@ bool txn_cut_has_lost_vote(struct txn *t)
     for (uint32_t i = 0; i < t->attempt->part_count; i++) {
         const struct txn_part *part = &t->attempt->parts[i];
         if (txn_state_is_no(part->state)) {
-            txn_cut_give_way(t, part->group, "is busy with a long transaction or another backup");
+            txn_cut_give_way(t, part->group, IS_BUSY);
             return true;
         }
     }
