@@ -54,6 +54,9 @@ static void walk(struct bytes input)
     uint8_t row[HISTORY_ROW_HEADER_BYTES + HISTORY_ROW_BYTES] = {0};
     size_t half = input.size / 2;
     bytes_copy(row + sizeof row - half, bytes_of(input.data, half));
+    /* The zeros before the input have the checksum 0, which is also that before the first row. */
+    history = (struct history){.is_on = true, .end = HISTORY_ROW_BYTES - half};
+    struct history_point first = history_end(&history);
     history = (struct history){
         .is_on = true,
         .end = HISTORY_ROW_BYTES + input.size - half,
@@ -63,8 +66,7 @@ static void walk(struct bytes input)
     struct history_cursor c = {.history = &history, .get_row = get_row, .owner = row};
     struct buf again = buf_empty(BUF_UNBOUNDED);
     struct decoder d = decoder_of(input);
-    enum status status =
-        history_cursor_open(&c, (struct history_point){HISTORY_ROW_BYTES - half, 0});
+    enum status status = history_cursor_open(&c, first);
     ensure(status == STATUS_OK);
     while (status == STATUS_OK) {
         struct history_record record;

@@ -17,6 +17,7 @@ base_lib = static_library(
         'prng.c',
         'quoted.c',
         'shared.c',
+        'siphash.c',
         'stat.c',
         'status.c',
         'yield.c',

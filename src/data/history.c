@@ -1,6 +1,7 @@
 #include "data/history.h"
 
 #include "base/crc.h"
+#include "base/siphash.h"
 
 /* The first byte of a record has its kind and these flags. */
 #define KIND_MASK 0x0fu
@@ -141,11 +142,22 @@ static struct history_point point_after(struct history_point point, struct bytes
     return point;
 }
 
+/*
+ * A client could continue a bare CRC into a value of its own that looks like a record, or work out
+ * from two of them what lies between.
+ */
+static struct history_point seal(const struct history *h, struct history_point point)
+{
+    const uint64_t key[2] = {h->secret, ~h->secret};
+    const uint64_t words[] = {point.offset, point.checksum};
+    return (struct history_point){point.offset, siphash(key, words, COUNT_OF(words))};
+}
+
 struct history_point history_end(const struct history *h)
 {
     struct bytes tail = history_tail(h);
-    return h->is_on ? point_after((struct history_point){h->end - tail.size, h->checksum}, tail)
-                    : (struct history_point){0};
+    struct history_point before = {h->end - tail.size, h->checksum};
+    return h->is_on ? seal(h, point_after(before, tail)) : (struct history_point){0};
 }
 
 void history_append(struct buf *out, const struct history *h)
@@ -158,6 +170,7 @@ void history_append(struct buf *out, const struct history *h)
     buf_append_u64(out, h->start);
     buf_append_u64(out, h->start_ms);
     buf_append_u64(out, h->checksum);
+    buf_append_u64(out, h->secret);
     buf_append_u8(out, (uint8_t)h->milestone_count);
     for (uint32_t i = 0; i < h->milestone_count; i++) {
         buf_append_u64(out, h->milestones[i].offset);
@@ -177,6 +190,7 @@ void history_decode(struct decoder *d, struct history *out)
     out->start = decode_u64(d);
     out->start_ms = decode_u64(d);
     out->checksum = decode_u64(d);
+    out->secret = decode_u64(d);
     uint32_t count = decode_u8(d);
     decoder_require(d, count <= HISTORY_MILESTONES_MAX && out->start > 0);
     uint64_t last = out->start;
@@ -205,7 +219,7 @@ struct history_point history_cursor_point(struct history_cursor *c)
             point_after(c->point, bytes_of(c->window.data + c->summed, c->taken - c->summed));
         c->summed = c->taken;
     }
-    return c->point;
+    return seal(c->history, c->point);
 }
 
 /* Gets the bytes of the row that has the offset, or of the tail, and the point before them. */
@@ -258,10 +272,10 @@ enum status history_cursor_open(struct history_cursor *c, struct history_point f
         return status;
     }
     size_t passed = (size_t)(from.offset - before.offset);
-    if (!history_point_equal(point_after(before, bytes_of(bytes.data, passed)), from)) {
+    c->point = c->loaded = point_after(before, bytes_of(bytes.data, passed));
+    if (!history_point_equal(seal(h, c->point), from)) {
         return STATUS_NOT_FOUND;
     }
-    c->point = c->loaded = from;
     slide(c, bytes_from(bytes, passed));
     return STATUS_OK;
 }

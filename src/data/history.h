@@ -15,8 +15,9 @@
 #define HISTORY_MILESTONES_MAX 64u
 
 /*
- * A point lies between two records. Its checksum covers a random seed and all bytes before it, so
- * it fits no other group, cluster or past (HISTORY-3). No history has the point of all zeros.
+ * A point lies between two records. Its checksum covers all bytes before it and is sealed with the
+ * history's secret, so it fits no other group, cluster or past, and no client can make one up
+ * (HISTORY-3). No history has the point of all zeros.
  */
 struct history_point {
     uint64_t offset;
@@ -97,6 +98,7 @@ struct history {
     uint64_t start_ms; /* All changes after this group time are there. */
     uint64_t end;
     uint64_t checksum; /* of the bytes before the tail */
+    uint64_t secret;
     /* Invariant: their offsets rise, from above `start` to at most `end`. */
     struct history_milestone milestones[HISTORY_MILESTONES_MAX];
     uint8_t tail[HISTORY_ROW_BYTES]; /* the bytes of the unfinished row */
@@ -135,10 +137,10 @@ struct history_cursor {
     enum status (*get_row)(void *owner, uint64_t number, struct bytes *out_row);
     void *owner;
     /* private */
-    struct buf window; /* bytes of the history that are loaded */
-    size_t taken;      /* so many of them lie before the cursor */
-    size_t summed;     /* and so many before `point` */
-    struct history_point point;
+    struct buf window;           /* bytes of the history that are loaded */
+    size_t taken;                /* so many of them lie before the cursor */
+    size_t summed;               /* and so many before `point` */
+    struct history_point point;  /* Like the next, it is not sealed. */
     struct history_point loaded; /* the end of the window */
 };
 
@@ -146,7 +148,7 @@ struct history_cursor {
 MUST_CHECK enum status history_cursor_open(struct history_cursor *c, struct history_point from);
 /*
  * Lends the next record until the next call. Returns NOT_FOUND at the end, CORRUPT for a damaged
- * row, and MALFORMED if no record begins here, as after a forged point. An error leaves the cursor
+ * row, and MALFORMED if no record begins here. An error leaves the cursor
  * where it is.
  */
 MUST_CHECK enum status history_cursor_next(struct history_cursor *c, struct history_record *out);

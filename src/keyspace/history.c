@@ -39,11 +39,27 @@ static inline void append(struct view_local *v, struct bytes bytes)
     }
 }
 
+__attribute__((unused)) static bool is_readable(const struct history_record *record)
+{
+    struct history_record again;
+    struct buf bytes = buf_empty(HISTORY_RECORD_BYTES_MAX);
+    history_record_append(&bytes, record);
+    struct decoder d = decoder_of(buf_bytes(&bytes));
+    history_record_decode(&d, &again);
+    buf_deinit(&bytes);
+    return decoder_is_done(&d);
+}
+
 void history_add(struct view_local *v, struct history_record *record)
 {
     uint8_t header[HISTORY_HEADER_BYTES_MAX];
     ensure(v->history->is_on && record->key.size <= LIMIT_KEY_BYTES);
+    if (v->space.database == DATABASE_STAGED) {
+        return; /* These are the changes of a delta, which get their records when they are applied.
+                 */
+    }
     record->database = v->space.database;
+    ensure_slow(record->kind == HISTORY_SET || is_readable(record));
     append(v, bytes_of(header, history_header_encode(record, header)));
     append(v, record->key);
     append(v, record->value);
@@ -113,7 +129,7 @@ void history_begin(struct history *h, uint64_t seed, uint64_t now_ms)
     h->end += HISTORY_ROW_BYTES;
     h->start = h->end;
     h->start_ms = now_ms;
-    h->checksum = seed;
+    h->secret = seed;
 }
 
 static void remove_rows(struct store *store,

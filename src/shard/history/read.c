@@ -101,12 +101,12 @@ static enum status read_items(struct reading *r, struct history_reply *reply)
     enum status status = collect(r, reply);
     history_cursor_deinit(&r->cursor);
     mem_free(frozen);
-    if (status == STATUS_NOT_FOUND || status == STATUS_MALFORMED || status == STATUS_BUSY) {
+    if (status == STATUS_NOT_FOUND || status == STATUS_BUSY) {
         reply->result = is_trimmed(r) ? HISTORY_IS_TRIMMED : HISTORY_IS_FOREIGN;
         return STATUS_OK;
     }
     if (status != STATUS_OK && status != STATUS_NOT_CACHED) {
-        r->view->damage = status;
+        r->view->damage = status == STATUS_MALFORMED ? STATUS_CORRUPT : status;
     }
     return status == STATUS_OK ? STATUS_OK : STATUS_NOT_CACHED;
 }

@@ -1,6 +1,8 @@
 /* Tests what a group's history records, how long it keeps that, and how it is read (HISTORY-n). */
 #include <stdio.h>
 
+#include "base/crc.h"
+#include "base/siphash.h"
 #include "format/history_message.h"
 #include "protocol/resp_reply.h"
 #include "snapshot/rows.h"
@@ -242,6 +244,16 @@ TEST(pages_and_chores_have_records_that_the_feed_does_not_get)
     stop();
 }
 
+TEST(what_a_standby_stages_has_no_record)
+{
+    start(0);
+    struct view *view = &w.shard->apply.view.base;
+    view_select(view, DATABASE_STAGED);
+    view->ops->put_page(view, &(struct page_name){0}, blob_copy(bytes_of_text("page")));
+    check_records("");
+    stop();
+}
+
 /* ---- reading --------------------------------------------------------------------------------- */
 
 TEST(a_read_filters_and_stops_anywhere)
@@ -323,6 +335,18 @@ TEST(a_point_fits_no_other_past)
     CHECK_EQ(read_from(own), HISTORY_IS_OFF);
     configure(HOUR_MS, 0, 0);
     CHECK_EQ(read_from(own), HISTORY_IS_TRIMMED);
+    stop();
+}
+
+TEST(a_client_cannot_compute_a_point)
+{
+    static const uint64_t counting[] = {0x0706050403020100u, 0x0f0e0d0c0b0a0908u};
+    CHECK_EQ(siphash(counting, counting, 2), 0x3f2acc7f57c29bdbu);
+    start(0);
+    run("SET a 1");
+    struct bytes own = history_tail(history());
+    struct history_point guess = {history()->end, crc64_jones(at.checksum, own.data, own.size)};
+    CHECK_EQ(read_from(guess), HISTORY_IS_FOREIGN);
     stop();
 }
 
