@@ -390,24 +390,24 @@ void view_local_create(struct view_local *v, struct bytes key, const struct obje
     view_tell(&v->base, (struct touch){TOUCH_CREATED, v->space.database, key, &created});
 }
 
-void view_local_replace(struct view_local *v, struct bytes key, const struct object *object)
+void view_local_replace(struct view_local *v,
+                        struct bytes key,
+                        const struct object *old,
+                        const struct object *new)
 {
-    struct object old;
-    enum status s = view_local_find(v, key, &old);
-    ensure(s != STATUS_NOT_CACHED);
-    if (s == STATUS_OK && object == NULL) {
-        ++*v->operations;
-        deletions_note(v->deletions, hash_of(v, key), old.version);
-        remove_row(v, key, &old, TOUCH_DELETED);
-    } else if (s == STATUS_OK) {
-        struct object row = *object;
-        row.version = ++*v->operations;
-        row.created_version = old.created_version;
-        put_row(v, key, &old, &row);
-        view_tell(&v->base, (struct touch){TOUCH_CHANGED, v->space.database, key, &row});
-    } else if (object != NULL) {
-        view_local_create(v, key, object);
+    ensure(local_is_standby(v));
+    set_row_key(v, key);
+    ++*v->operations;
+    if (new == NULL) {
+        deletions_note(v->deletions, hash_of(v, key), old->version);
+        remove_row(v, key, old, TOUCH_DELETED);
+        return;
     }
+    struct object row = *new;
+    row.version = *v->operations;
+    row.created_version = old->created_version;
+    put_row(v, key, old, &row);
+    view_tell(&v->base, (struct touch){TOUCH_CHANGED, v->space.database, key, &row});
 }
 
 static void local_know_absent(struct view *view, struct bytes key)

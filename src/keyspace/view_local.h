@@ -176,8 +176,11 @@ void view_local_take_fetched(struct view_local *v, struct store_fetch *fetch);
 struct blob *view_local_large(const struct view_local *v, struct bytes bytes);
 /* Works like view_put, without the lookup, for a key that is known to have no row. */
 void view_local_create(struct view_local *v, struct bytes key, const struct object *object);
-/* Replaces the cached or kept row of a key whatever its expiry. Without an object it deletes it. */
-void view_local_replace(struct view_local *v, struct bytes key, const struct object *object);
+/* Replaces a standby's object, or deletes it for NULL. Of the old value it needs only the size. */
+void view_local_replace(struct view_local *v,
+                        struct bytes key,
+                        const struct object *old,
+                        const struct object *new);
 /* Drops all pages of DATABASE_STAGED, in constant time. */
 void view_local_drop_staged(struct view_local *v);
 /* Works like view_get, but changes nothing, and also finds an expired key. */

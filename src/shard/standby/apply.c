@@ -3,7 +3,6 @@
  * takes one portion. A gateway sends the first, and the leader proposes the others. Nothing can
  * fail here, because no row has changed since the records were checked (STANDBY-1).
  */
-#include "keyspace/effects.h"
 #include "keyspace/pages.h"
 #include "shard/standby/standby.h"
 
@@ -12,7 +11,6 @@
 #define PORTION_EFFECTS 2048u
 #define PORTION_PAGES 64u
 #define PORTION_BYTES (512u * KIB)
-#define PORTION_OLD_BYTES (16u * MIB) /* of the rows that it replaces, and has in memory */
 #define ENTRY_PORTIONS 16u
 
 struct portion {
@@ -21,7 +19,6 @@ struct portion {
     uint32_t page_count;
     uint32_t effects;
     uint64_t bytes;
-    uint64_t old_bytes;
 };
 
 struct blob *standby_get_staged(struct shard *s, uint32_t number)
@@ -40,53 +37,22 @@ struct blob *standby_get_staged(struct shard *s, uint32_t number)
     return page;
 }
 
-static bool is_flushed(const struct shard *s, uint8_t database)
-{
-    return (s->state.load.order.delta.flushed & 1u << database) != 0;
-}
-
 /* ---- reading --------------------------------------------------------------------------------- */
 
 static bool is_full(const struct portion *p)
 {
-    return p->effects == PORTION_EFFECTS || p->bytes >= PORTION_BYTES ||
-           p->old_bytes >= PORTION_OLD_BYTES;
-}
-
-/* The rows of the following effects come with the same fetch. */
-static bool await_row(struct portion *p, struct bytes key, struct bytes following)
-{
-    struct view_local *v = &p->shard->apply.view;
-    struct object old;
-    enum status status = STATUS_OK;
-    while ((status = view_local_find(v, key, &old)) == STATUS_NOT_CACHED) {
-        struct bytes rest = following;
-        for (struct effect e; v->is_keeping && effect_take(&rest, &e) == STATUS_OK;) {
-            enum status ahead = view_local_find(v, e.key, &old);
-            (void)ahead; /* The view has noted a miss. */
-        }
-        if (!view_pause(&v->base)) {
-            return false;
-        }
-    }
-    p->old_bytes += status == STATUS_OK ? old.value.size : 0;
-    return true;
+    return p->effects == PORTION_EFFECTS || p->bytes >= PORTION_BYTES;
 }
 
 static bool read_page(struct portion *p, const struct blob *page, uint32_t offset)
 {
     struct view *view = &p->shard->apply.view.base;
     struct bytes rest = bytes_from(blob_bytes(page), STAGED_HEADER_BYTES + offset);
-    view_select(view, page->data[0]);
     while (rest.size > 0 && !is_full(p)) {
-        struct effect e;
+        struct staged_change c;
         size_t before = rest.size;
-        if (effect_take(&rest, &e) != STATUS_OK) {
+        if (!staged_change_take(&rest, &c)) {
             view->ops->damaged(view);
-            return false;
-        }
-        if (effect_has_key(&e) && !is_flushed(p->shard, page->data[0]) &&
-            !await_row(p, e.key, rest)) {
             return false;
         }
         p->effects++;
@@ -121,7 +87,7 @@ static void begin(struct shard *s)
     load->has_gap &= load->order.delta.flushed != LOAD_FLUSHES_ALL;
     s->state.operations = MAX(s->state.operations, load->order.floor);
     for (uint8_t i = 0; i < DATABASES_STORED; i++) {
-        if (is_flushed(s, i)) {
+        if ((load->order.delta.flushed & 1u << i) != 0) {
             view_select(&s->apply.view.base, i);
             view_flush(&s->apply.view.base);
         }
@@ -129,8 +95,9 @@ static void begin(struct shard *s)
 }
 
 /* Here `open` names the extent that lacks its row, and `taken` counts its new pages. */
-static void write_effect(struct shard *s, const struct effect *e, enum staged_kind kind)
+static void write_change(struct shard *s, const struct staged_change *c, enum staged_kind kind)
 {
+    const struct effect *e = &c->effect;
     struct view_local *v = &s->apply.view;
     struct loading_staged *staged = &s->state.load.progress.staged;
     struct database *d = &s->state.databases[v->space.database];
@@ -146,8 +113,8 @@ static void write_effect(struct shard *s, const struct effect *e, enum staged_ki
     d->garbage -= staged->taken;
     staged->taken = 0;
     staged->open = (struct extent){0};
-    if (!is_flushed(s, v->space.database)) {
-        view_local_replace(v, e->key, e->kind == EFFECT_PUT ? &e->object : NULL);
+    if (c->has_old) {
+        view_local_replace(v, e->key, &c->old, e->kind == EFFECT_PUT ? &e->object : NULL);
     } else if (e->kind == EFFECT_PUT) {
         view_local_create(v, e->key, &e->object);
     }
@@ -160,8 +127,8 @@ static void write_page(struct portion *p, const struct blob *page)
     struct loading_staged *staged = &s->state.load.progress.staged;
     struct bytes rest = bytes_from(blob_bytes(page), STAGED_HEADER_BYTES + staged->offset);
     view_select(view, page->data[0]);
-    for (struct effect e; p->effects > 0 && effect_take(&rest, &e) == STATUS_OK; p->effects--) {
-        write_effect(s, &e, (enum staged_kind)page->data[1]);
+    for (struct staged_change c; p->effects > 0 && staged_change_take(&rest, &c); p->effects--) {
+        write_change(s, &c, (enum staged_kind)page->data[1]);
     }
     staged->offset = rest.size > 0 ? (uint32_t)(page->size - STAGED_HEADER_BYTES - rest.size) : 0;
     if (rest.size == 0) {

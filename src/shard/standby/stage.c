@@ -6,7 +6,6 @@
  * A patch is checked without the pages that it leaves alone. The stored object has a balance of 0
  * (keyspace/verify.h), so the new row and pages must have the same as those that they replace.
  */
-#include "keyspace/effects.h"
 #include "keyspace/pages.h"
 #include "keyspace/string.h"
 #include "keyspace/verify.h"
@@ -14,6 +13,8 @@
 #include "shard/standby/standby.h"
 
 #define UNFIT "ERR the records have a patch that does not fit the standby's object"
+/* A task lets go of the rows that it has looked up once they have this size. */
+#define KEPT_BYTES_MAX (16u * MIB)
 
 struct staging {
     struct view arrived; /* The verifier reads the pages of a whole object through this. */
@@ -23,7 +24,9 @@ struct staging {
     uint32_t count;       /* of those that are taken */
     struct buf page;      /* the staged page that is being written */
     struct backup_record owner;
-    struct object old; /* what a patch changes; otherwise all zeros */
+    struct object stored; /* what its key has now; all zeros if that is absent or to be flushed */
+    struct object old;    /* the same for a patch, and otherwise all zeros */
+    uint64_t kept_bytes;
 };
 
 /* ---- staged pages ---------------------------------------------------------------------------- */
@@ -48,7 +51,32 @@ static bool add_effect(struct staging *g, enum staged_kind kind, const struct ef
         }
         buf_append(&g->page, header, sizeof header);
     }
-    return effect_write(g->fill->view, &g->page, e) && (kind == STAGED_ROWS || close_page(g));
+    if (!effect_write(g->fill->view, &g->page, e)) {
+        return false;
+    }
+    bool has_old = kind == STAGED_ROWS && g->stored.version != 0;
+    struct object head = g->stored;
+    head.value = (struct bytes){0};
+    buf_append_u8(&g->page, has_old ? (uint8_t)object_size(&head) : 0);
+    if (has_old) {
+        object_encode(&head, encoder_append(&g->page, object_size(&head)).at);
+        buf_append_u32(&g->page, (uint32_t)g->stored.value.size);
+    }
+    return kind == STAGED_ROWS || close_page(g);
+}
+
+bool staged_change_take(struct bytes *rest, struct staged_change *out)
+{
+    struct decoder d = decoder_of(*rest);
+    decoder_require(&d, effect_take(&d.rest, &out->effect) == STATUS_OK);
+    uint8_t size = decode_u8(&d);
+    out->has_old = size > 0;
+    if (out->has_old) {
+        decoder_require(&d, object_decode(decode_bytes(&d, size), &out->old) == STATUS_OK);
+        out->old.value = (struct bytes){.size = decode_u32(&d)};
+    }
+    *rest = d.rest;
+    return !d.has_failed;
 }
 
 /* Returns the last effect of a staged page. */
@@ -56,8 +84,8 @@ static struct effect last_effect(const struct blob *page)
 {
     struct bytes rest = bytes_from(blob_bytes(page), STAGED_HEADER_BYTES);
     struct effect last = {0};
-    for (struct effect e; effect_take(&rest, &e) == STATUS_OK;) {
-        last = e;
+    for (struct staged_change c; staged_change_take(&rest, &c);) {
+        last = c.effect;
     }
     return last;
 }
@@ -109,23 +137,53 @@ static bool take_record(struct staging *g, struct backup_record *out)
     return backup_record_take(&g->records, out) == STATUS_OK || fill_fail(g->fill, FILL_MALFORMED);
 }
 
+/* Has the rows of the following keys come with the same fetch. */
+static void look_ahead(const struct staging *g, struct view_local *v)
+{
+    struct bytes rest = g->records;
+    struct backup_record r;
+    for (uint32_t i = g->count;
+         i < LOAD_FILL_RECORDS_MAX && backup_record_take(&rest, &r) == STATUS_OK;
+         i++) {
+        if (backup_has_key(r.kind) && r.key.database == g->owner.key.database) {
+            enum status status = view_local_find(v, r.key.name, &r.object);
+            (void)status; /* The view has noted a miss. */
+        }
+    }
+}
+
+static bool find_stored(struct staging *g)
+{
+    struct shard *s = g->fill->shard;
+    struct view_local *v = &s->apply.view;
+    g->stored = (struct object){0};
+    if ((s->state.load.order.delta.flushed & 1u << g->owner.key.database) != 0) {
+        return true;
+    }
+    if (g->kept_bytes > KEPT_BYTES_MAX) {
+        view_local_set_keeping(v, v->is_keeping);
+        g->kept_bytes = 0;
+    }
+    view_select(&v->base, g->owner.key.database);
+    while (view_local_find(v, g->owner.key.name, &g->stored) == STATUS_NOT_CACHED) {
+        if (v->is_keeping) {
+            look_ahead(g, v);
+        }
+        if (!view_pause(&v->base)) {
+            return false;
+        }
+    }
+    g->kept_bytes += g->stored.value.size;
+    return true;
+}
+
 /* An extent never shrinks. An object that does gets a new one, and so comes whole. */
-static bool find_old(struct staging *g)
+static bool fits_stored(struct staging *g)
 {
     struct fill *f = g->fill;
     const struct object *new = &g->owner.object;
-    struct backup_key key = g->owner.key;
-    enum status status = STATUS_OK;
-    view_select(f->view, key.database);
-    do {
-        status = view_local_find(&f->shard->apply.view, key.name, &g->old);
-    } while (status == STATUS_NOT_CACHED && view_pause(f->view));
-    if (status == STATUS_NOT_CACHED) {
-        return false;
-    }
-    return (status == STATUS_OK &&
-            (f->shard->state.load.order.delta.flushed & 1u << key.database) == 0 &&
-            g->old.type == new->type &&object_has_pages(&g->old) &&
+    g->old = g->stored;
+    return (g->old.type == new->type &&object_has_pages(&g->old) &&
             g->old.extent.count <= new->extent.count &&
             (new->type != OBJECT_TYPE_STRING || string_size_of(&g->old) <= string_size_of(new))) ||
            fill_fail(f, UNFIT);
@@ -225,7 +283,7 @@ static bool take_object(struct staging *g, struct bytes encoded)
     if ((g->owner.kind != BACKUP_OBJECT && !is_patch(g)) || !fill_fits_database(f, &g->owner)) {
         return fill_fail(f, FILL_MALFORMED);
     }
-    if ((is_patch(g) && !find_old(g)) || !verify(g)) {
+    if (!find_stored(g) || (is_patch(g) && !fits_stored(g)) || !verify(g)) {
         return false;
     }
     if (lacks_pages(g)) {
@@ -270,7 +328,8 @@ static bool take_key(struct staging *g)
         return false;
     }
     if (g->owner.kind == BACKUP_DELETED) {
-        return add_effect(g,
+        return find_stored(g) &&
+               add_effect(g,
                           STAGED_ROWS,
                           &(struct effect){EFFECT_DELETE, .key = g->owner.key.name});
     }

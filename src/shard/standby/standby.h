@@ -2,13 +2,14 @@
 #ifndef SHARD_STANDBY_STANDBY_H
 #define SHARD_STANDBY_STANDBY_H
 
+#include "keyspace/effects.h"
 #include "shard/shard_internal.h"
 
 struct fill;
 
 /*
- * A staged page has the number of a database, one of these, and then effects, whose own field for
- * the database cannot name the tree. The numbers are stored, so only append to them.
+ * A staged page has the number of a database, one of these, and then changes, whose effects
+ * could not name the tree. The numbers are stored, so only append to them.
  */
 enum staged_kind {
     STAGED_ROWS = 1,
@@ -17,8 +18,18 @@ enum staged_kind {
 };
 #define STAGED_HEADER_BYTES 2u
 
+/* Reads wait while changes are applied, so each brings along what would have to be looked up. */
+struct staged_change {
+    struct effect effect;
+    bool has_old;
+    struct object old; /* The key has this. Its value has a size, but no bytes. */
+};
+
 /* ---- stage.c --------------------------------------------------------------------------------- */
 
+/* Takes a change off the front of a staged page's rest. Returns false unless there is a valid one.
+ */
+MUST_CHECK bool staged_change_take(struct bytes *rest, struct staged_change *out);
 /* Checks the records of a FILL, which may pause, and then stages their changes. */
 MUST_CHECK bool standby_stage(struct fill *f, struct bytes records);
 

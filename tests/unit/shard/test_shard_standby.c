@@ -158,6 +158,7 @@ TEST(objects_change_only_when_their_delta_is_applied)
         (void)tell(w, DELTA_STAGING);
         CHECK_EQ(stage_all(w, &earlier), 'O');
         finish(w, LOAD_ENDED);
+        CHECK(shard_audit_bytes(w->shard, &(uint64_t){0}));
         check_has(w, &later);
         stop_all();
     }
