@@ -556,7 +556,7 @@ static void write_nodes(struct buf *reply, const char *name, const struct cluste
 
 void cluster_write_status(struct buf *reply, int resp, const struct cluster_status *status)
 {
-    resp_write_map(reply, resp, 23);
+    resp_write_map(reply, resp, 24);
     resp_field_text(reply, "cluster_id", status->cluster_id);
     write_number(reply, "node", status->node);
     write_number(reply, "nodes", status->node_count);
@@ -580,6 +580,7 @@ void cluster_write_status(struct buf *reply, int resp, const struct cluster_stat
     write_number(reply, "script_age_ms", status->blocks.script_age_ms);
     write_number(reply, "copies", status->copies);
     write_number(reply, "failures_tolerated", status->failures_tolerated);
+    write_flag(reply, resp, "standby", status->is_standby);
 }
 
 void cluster_write_node(struct buf *reply, int resp, const struct cluster_node *node)

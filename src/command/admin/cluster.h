@@ -57,6 +57,7 @@ struct cluster_status {
     struct blocking_times blocks;
     uint32_t copies;
     uint32_t failures_tolerated;
+    bool is_standby;
 };
 
 struct cluster_node {

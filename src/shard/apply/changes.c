@@ -6,6 +6,20 @@
 #include "shard/apply/parts.h"
 #include "shard/txn/internal.h"
 
+/* A delta does not say which commands have changed a key. */
+static void report_copy(struct shard_changes *c, const struct touch *t)
+{
+    struct key_change change = {
+        .event = t->object != NULL ? EVENT_RESTORE : EVENT_DEL,
+        .database = t->database,
+        .key = t->key,
+        .index = c->direct.index,
+    };
+    if (t->database < LIMIT_DATABASES) {
+        changes_add(c->direct.out, &change);
+    }
+}
+
 /* Waiters hear of every change. Events are named only while somebody listens. */
 static void on_applied(struct view_observer *observer, const struct touch *t)
 {
@@ -21,7 +35,12 @@ static void on_applied(struct view_observer *observer, const struct touch *t)
         enum object_type type = t->object != NULL ? t->object->type : 0;
         s->options.key_changed(s->options.owner, t->database, key, type);
     }
-    if (s->changes->direct.out != NULL) {
+    if (s->changes->direct.out == NULL) {
+        return;
+    }
+    if (loading_is_standby(&s->state.load) && t->kind != TOUCH_FLUSHED) {
+        report_copy(s->changes, t);
+    } else {
         event_namer_touched(observer, t);
     }
 }

@@ -91,6 +91,12 @@ void standby_recovered(struct shard *s)
 
 /* ---- clients --------------------------------------------------------------------------------- */
 
+/* A backup's cut goes through the log, but only reads. */
+static bool is_write(const struct command *command)
+{
+    return (command->flags & COMMAND_WRITE) != 0 && !COMMAND_ID_IS_CUT(command->id);
+}
+
 static bool writes(struct txn_work work)
 {
     struct entry_reader reader;
@@ -100,7 +106,7 @@ static bool writes(struct txn_work work)
     }
     entry_reader_of(work.body, &reader);
     for (uint32_t i = 0; i < work.command_count && entry_skip(&reader, &c) == STATUS_OK; i++) {
-        if ((command_by_id(c.id)->flags & COMMAND_WRITE) != 0) {
+        if (is_write(command_by_id(c.id))) {
             return true;
         }
     }
@@ -117,9 +123,9 @@ const char *standby_refusal(const struct shard *s, const struct command *command
         command->id == COMMAND_ID_TXNRENEW) {
         return NULL;
     }
-    if ((command->flags & COMMAND_WRITE) != 0 || command->argument == ARGUMENT_LOCKS) {
+    if (is_write(command) || command->argument == ARGUMENT_LOCKS) {
         return LOAD_READ_ONLY;
     }
-    /* Only a read that stands among writes in the log cannot wait. */
+    /* Only a cut, or a read that stands among writes in the log, cannot wait. */
     return standby_holds(s) ? "TRYAGAIN the standby is applying a delta" : NULL;
 }

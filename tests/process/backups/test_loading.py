@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import helpers  # noqa: F401
-from lib import ReplyError, check, check_eq, die_with_parent, long, run, temp_dir, wait_until
+from lib import check, check_eq, die_with_parent, long, run, temp_dir, wait_until
 from load import info
 from loads import LIBRARY, empty, order, settled
 from members import SETTLE_SECONDS, VERB_SECONDS, Members, check_says

@@ -9,7 +9,7 @@ from typing import Any
 
 import helpers  # noqa: F401
 from cluster import crc16
-from lib import ReplyError, check, check_eq, long, run, sample_or_all, wait_until
+from lib import ReplyError, check, check_eq, long, run, sample_or_all, temp_dir, wait_until
 from loads import LIBRARY, TRANSIENT, empty, order, settled
 from members import SETTLE_SECONDS, Member, check_says
 from released_state import check_refused, done
@@ -64,7 +64,12 @@ def test_clients_read_and_an_undecided_delta_is_dropped() -> None:
     check_refused(node.call("GET", "a"), "LOADING", "before the first moment")
     sender.commit()
     lines = node.said().count(" admin ")
-    sender.stage(2).commit()
+    with node.client() as caching, node.client() as listener:
+        done(caching, "CLIENT", "TRACKING", "ON", "REDIRECT", done(listener, "CLIENT", "ID"))
+        done(listener, "SUBSCRIBE", "__redis__:invalidate")
+        done(caching, "GET", "a")
+        sender.stage(2).commit()
+        check_eq(listener.read()[2], [b"a"], "what a caching client hears")
     sender.call("STATE")
     order(sender.client, "STATE")
     wait_until(lambda: '"LOAD" "STATE"' in node.said(), SETTLE_SECONDS, "the line of LOAD STATE")
@@ -72,7 +77,7 @@ def test_clients_read_and_an_undecided_delta_is_dropped() -> None:
     sender.stage(3)
     with node.client() as client:
         writes = "SET a 1; MSET a 1 b 2; RENAME a b; FLUSHALL; BLPOP a 0; LOCK.ACQUIRE a me"
-        for text in f"{writes}; ACL SETUSER eve; FUNCTION FLUSH; DOUGONG CUT 1".split(";"):
+        for text in f"{writes}; ACL SETUSER eve; FUNCTION FLUSH".split(";"):
             check_refused(client.call(*text.split()), "READONLY", text)
         for keys in "a", "ab":
             script = "return redis.call('DEL', unpack(KEYS))"
@@ -89,6 +94,8 @@ def test_clients_read_and_an_undecided_delta_is_dropped() -> None:
     check_says(sender.call("BEGIN", "x", 2, 3, 1, 0, 1 << 19), "out of range")
     for kind in "USERS", "LIBRARIES":
         check_says(sender.call("STORE", sender.attempt, kind, "x"), "no sense")
+    check_says(node.verb("backup", f"{temp_dir()}/backup"), "4 keys")
+    check(node.status()["standby"], "the status shows a standby")
     node.stop()
     node.start()
     check_at(node, 2)
@@ -97,7 +104,7 @@ def test_clients_read_and_an_undecided_delta_is_dropped() -> None:
     check_eq(order(node, "END", "x"), "OK", "the promotion")
     check_says(sender.client.call(*sender.commit_words()), "has ended")
     check_at(node, 3)
-    check(done(node, "LOCK.ACQUIRE", "a", "me")[0] > 1 << 52, "a token above the floor")
+    check(int(done(node, "OBJECT", "VERSION", "a")) > 1 << 52, "a version above the floor")
 
 
 def read_until(node: Member, is_over: threading.Event, first: int) -> int:
@@ -171,6 +178,8 @@ def test_a_staged_delta_moves_and_is_finished_without_its_gateway() -> None:
     first.kill()
     wait_until(lambda: joined.call("GET", "a") == b"2", SETTLE_SECONDS, "the next moment")
     check_at(joined, 2)
+    Sender(second).stage(3).commit()
+    check_eq(settled(joined, "FCALL", "one", 0), 1, "a function after a delta without any")
     check_says(settled(second, "ACL", "USERS"), "ann")
 
 

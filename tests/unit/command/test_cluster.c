@@ -274,7 +274,7 @@ TEST(status_golden)
     buf_init(&out, REPLY_BYTES_MAX);
     cluster_write_status(&out, 3, &status);
     check_reply(&out,
-                "%23\r\n$10\r\ncluster_id\r\n$4\r\n00ff\r\n$4\r\nnode\r\n:2\r\n"
+                "%24\r\n$10\r\ncluster_id\r\n$4\r\n00ff\r\n$4\r\nnode\r\n:2\r\n"
                 "$5\r\nnodes\r\n:3\r\n$6\r\ngroups\r\n:17\r\n$6\r\nformed\r\n#t\r\n"
                 "$7\r\nleaders\r\n:6\r\n$21\r\ngroups_without_leader\r\n:1\r\n"
                 "$10\r\ndisks_full\r\n:2\r\n$7\r\nhealthy\r\n#f\r\n$7\r\nversion\r\n$5\r\n1.2.3\r\n"
@@ -284,7 +284,8 @@ TEST(status_golden)
                 "$6\r\nsplits\r\n$4\r\nnone\r\n$7\r\nloading\r\n$2\r\nid\r\n"
                 "$13\r\nlock_delay_ms\r\n:4\r\n$9\r\npaused_ms\r\n:5\r\n"
                 "$13\r\nscript_age_ms\r\n:6\r\n"
-                "$6\r\ncopies\r\n:5\r\n$18\r\nfailures_tolerated\r\n:1\r\n");
+                "$6\r\ncopies\r\n:5\r\n$18\r\nfailures_tolerated\r\n:1\r\n"
+                "$7\r\nstandby\r\n#f\r\n");
 }
 
 TEST(nodes_golden)
