@@ -23,7 +23,7 @@ static void note_gap(struct delta *d, unsigned group)
     (void)error_set(d->obstacle,
                     STATUS_NOT_FOUND,
                     "the history of group %u does not reach back to the last file; history-time or "
-                    "history-size may be too small",
+                    "history-size is too small, or the cluster was restored",
                     group);
 }
 

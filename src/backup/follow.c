@@ -12,6 +12,8 @@
 #define MINUTE_MS ((uint64_t)60 * SECOND_MS)
 /* A periodic full backup that has failed is tried again after this time. */
 #define FULL_RETRY_MS (5 * MINUTE_MS)
+/* Full backups between which no delta succeeds become rarer, up to this interval. */
+#define BREAK_PAUSE_MS_MAX (60 * MINUTE_MS)
 /* The directory may have 100,000 files, so it is listed only this often. */
 #define SURVEY_MS (10 * MINUTE_MS)
 /* A gap between two cuts ages the earlier files by no more than this, beyond the interval. */
@@ -39,7 +41,9 @@ struct backup_follower {
     struct backup_manifest delta;
     struct backup_file full; /* Deltas lead from it to `last`; otherwise its sequence is 0. */
     uint64_t sequence;       /* the highest in the directory */
-    uint64_t damaged;        /* the sequence of a full backup that has failed its check */
+    uint64_t damaged;        /* the sequence of a full backup whose chain has failed a check */
+    uint64_t unchecked;      /* An earlier run has written the files up to this sequence. */
+    uint64_t break_pause_ms; /* 0 unless the last chain has no delta */
     struct writing held[HELD_MAX];
     uint32_t held_count;
     bool is_holding;
@@ -47,6 +51,8 @@ struct backup_follower {
     uint64_t holding_since_ms;
     uint64_t cut_due_ms;
     uint64_t survey_due_ms;
+    uint64_t check_pause_ms;
+    uint64_t break_due_ms;  /* No new chain begins earlier. */
     uint64_t full_retry_ms; /* 0 unless the last full backup has failed */
     bool has_resumed;
     bool has_base; /* A delta may build on `last`. */
@@ -239,6 +245,9 @@ static enum status write_delta(struct backup_follower *f, struct take *t)
     }
     s = s == STATUS_OK ? writing_open(f, t, m, &w) : s;
     s = s == STATUS_OK ? take_copy(t) : s;
+    if (s == STATUS_OK) {
+        f->break_pause_ms = f->break_due_ms = 0;
+    }
     if (s == STATUS_OK && f->is_holding) {
         ensure(f->held_count < HELD_MAX);
         f->held[f->held_count++] = w;
@@ -300,9 +309,15 @@ static enum status end_holding(struct backup_follower *f, struct take *t, enum s
     f->is_holding = false;
     f->has_resumed = s == STATUS_OK;
     f->cut_due_ms = MIN(f->cut_due_ms, now_ms(f) + f->options.every_ms);
-    if (s == STATUS_OK) {
+    if (s != STATUS_OK) {
+        return s;
+    }
+    /* If no delta ever succeeds, the doctor must see that, and the disk must not fill. */
+    if (f->break_pause_ms == 0) {
         note(f, t, "DELTA", f->options.every_ms);
     }
+    f->break_due_ms = now_ms(f) + MIN(f->break_pause_ms, f->options.full_every_ms);
+    f->break_pause_ms = MIN(2 * f->break_pause_ms + f->options.every_ms, BREAK_PAUSE_MS_MAX);
     return s;
 }
 
@@ -341,7 +356,16 @@ static enum status write_files(struct backup_follower *f)
     struct take *t = cut_create(f);
     enum status s = cut(f, t);
     s = s == STATUS_OK && f->has_base ? write_delta(f, t) : s;
-    if (s == STATUS_OK && (!f->has_base || is_full_due(f, t->manifest.time_ms))) {
+    if (s == STATUS_OK && f->options.wants_full != NULL &&
+        f->options.wants_full(f->options.owner)) {
+        f->full.sequence = f->full_retry_ms = f->break_due_ms = 0;
+    }
+    if (s == STATUS_OK && !f->has_base && now_ms(f) < f->break_due_ms) {
+        s = error_set(&f->link->error,
+                      STATUS_BUSY,
+                      "no delta has followed the last full backups, so the next one waits; the "
+                      "history must last longer than --every");
+    } else if (s == STATUS_OK && (!f->has_base || is_full_due(f, t->manifest.time_ms))) {
         s = write_full(f, t);
     }
     cut_destroy(f, t, s);
@@ -384,6 +408,7 @@ static enum status resume(struct backup_follower *f)
     f->has_base = false;
     f->last.sequence = 0;
     f->sequence = listing.count > 0 ? listing.files[listing.count - 1].sequence : 0;
+    f->unchecked = f->survey_due_ms == 0 ? f->sequence : f->unchecked;
     find_full(f, &listing);
     for (size_t i = listing.count; s == STATUS_OK && f->last.sequence == 0 && i > 0; i--) {
         s = read_last(f, listing.files[i - 1]);
@@ -393,17 +418,16 @@ static enum status resume(struct backup_follower *f)
     return s;
 }
 
-static enum status check_full(struct backup_follower *f, struct backup_file file)
+static enum status check_file(struct backup_follower *f, struct backup_file file)
 {
     struct reading r = {0};
     struct backup_record record;
     enum status s = reading_open(f, file, &r);
     if (s == STATUS_OK) {
-        uint64_t pause_ms = next_pause_ms(f);
         while ((s = backup_reader_next(r.reader, &record, &f->link->error)) == STATUS_OK) {
-            if (pause_ms > 0 && now_ms(f) >= pause_ms) {
+            if (f->check_pause_ms > 0 && now_ms(f) >= f->check_pause_ms) {
                 write_delta_between(f);
-                pause_ms = next_pause_ms(f);
+                f->check_pause_ms = next_pause_ms(f);
             }
         }
         s = s == STATUS_NOT_FOUND ? STATUS_OK : s;
@@ -426,7 +450,7 @@ static enum status prune(struct backup_follower *f, const struct backup_listing 
         oldest->sequence == f->damaged) {
         return STATUS_OK;
     }
-    enum status s = check_full(f, *oldest);
+    enum status s = check_file(f, *oldest);
     f->damaged = is_damage(s) ? oldest->sequence : f->damaged;
     for (size_t i = listing->count; s == STATUS_OK && i-- > 0;) {
         if (listing->files[i].sequence < oldest->sequence) {
@@ -437,16 +461,35 @@ static enum status prune(struct backup_follower *f, const struct backup_listing 
     return s;
 }
 
+/* No delta behind a damaged file can be restored, so the next cut gets a full backup. */
+static void check_chain(struct backup_follower *f, const struct backup_listing *listing)
+{
+    const struct backup_file *full = retention_current_full(listing);
+    for (const struct backup_file *file = full;
+         file != NULL && file < listing->files + listing->count && file->sequence <= f->unchecked;
+         file++) {
+        if (check_file(f, *file) != STATUS_OK) {
+            warn(f, "a full backup is needed", f->link->error);
+            f->damaged = full->sequence;
+            break;
+        }
+    }
+    f->unchecked = 0;
+}
+
 /* This also notices if somebody has removed a file that the latest moment needs. */
 static void survey(struct backup_follower *f)
 {
     struct backup_listing listing = {0};
     enum status s = backup_directory_list(f->options.directory, &listing, &f->link->error);
     if (s == STATUS_OK) {
-        s = prune(f, &listing);
+        f->check_pause_ms = next_pause_ms(f);
+        if (prune(f, &listing) != STATUS_OK) {
+            warn(f, "old files are kept", f->link->error);
+        }
+        check_chain(f, &listing);
         find_full(f, &listing);
-    }
-    if (s != STATUS_OK) {
+    } else {
         warn(f, "old files are kept", f->link->error);
     }
     backup_listing_deinit(&listing);

@@ -19,6 +19,8 @@ struct backup_follow_options {
     /* These two may be NULL. A file has got its name; or there is a sentence for the operator. */
     void (*written)(void *owner, const struct backup_writer *writer);
     void (*warn)(void *owner, const char *text);
+    /* It may be NULL too, and returns true once for each time that an operator has asked. */
+    bool (*wants_full)(void *owner);
     /* Tests set the rest, as in take.h and writer.h. Zeros stand for the defaults. */
     uint32_t chunk_bytes;
     uint32_t pulls_ahead;

@@ -205,7 +205,25 @@ static void on_stop(int number)
     _Exit(EXIT_SUCCESS);
 }
 
-/* It ends only if it cannot begin. Later, nobody may be there to start it again. */
+static volatile sig_atomic_t is_full_wanted;
+
+static void on_full_wanted(int number)
+{
+    (void)number;
+    is_full_wanted = 1;
+}
+
+static bool wants_full(void *owner)
+{
+    (void)owner;
+    if (is_full_wanted == 0) {
+        return false;
+    }
+    is_full_wanted = 0;
+    return true;
+}
+
+/* Once it has begun, it ends only for a refused login: a new process reads the password again. */
 static enum status follow(struct job *j, struct error *error)
 {
     struct backup_follow_options options = {.secret = j->key.secret,
@@ -216,7 +234,9 @@ static enum status follow(struct job *j, struct error *error)
                                             .random = draw,
                                             .written = on_written,
                                             .warn = on_warning,
+                                            .wants_full = wants_full,
                                             .block_bytes = OUTPUT_BLOCK_BYTES};
+    ensure(signal(SIGUSR1, on_full_wanted) != SIG_ERR);
     ensure(signal(SIGTERM, on_stop) != SIG_ERR && signal(SIGINT, on_stop) != SIG_ERR);
     enum status s =
         directory_open(j->options.files.path[0], DIRECTORY_WRITE, &options.directory, error);
@@ -224,9 +244,13 @@ static enum status follow(struct job *j, struct error *error)
         return s;
     }
     struct backup_follower *f = backup_follower_create(&j->link.port, &options);
-    while ((s = backup_follower_step(f)) != STATUS_INVALID || j->has_written) {
+    while ((s = backup_follower_step(f)) != STATUS_INVALID ||
+           (j->has_written && !j->link.is_refused)) {
         if (s != STATUS_OK) {
-            error_join(error, s, "trying again");
+            error_join(error,
+                       s,
+                       s == STATUS_NO_SPACE ? "make room, or give a shorter --keep"
+                                            : "trying again");
             on_warning(j, error->text);
         }
     }

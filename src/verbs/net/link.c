@@ -54,6 +54,7 @@ static enum status link_connect(struct client_link *port)
         }
         l->has_connected = true;
         enum status s = open_current(l);
+        l->is_refused = s == STATUS_INVALID;
         if (s == STATUS_OK) {
             return s;
         }

@@ -15,6 +15,7 @@ struct link {
     const char *label;     /* of the progress bar */
     uint64_t owed;         /* replies */
     bool has_connected;
+    bool is_refused; /* The last node has refused the login. */
 };
 
 /* Borrows the asker. There is no connection until port.connect is called. */

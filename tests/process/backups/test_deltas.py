@@ -7,6 +7,7 @@ The files are read here, by docs/internals/disk-format.md, so no fault of a rest
 import ctypes
 import io
 import random
+import signal
 import subprocess
 from pathlib import Path
 from typing import Any, Iterator
@@ -281,6 +282,39 @@ def test_pruning_relies_only_on_a_sound_full_backup() -> None:
     left = [*map(sequence, follower.files("delta"))]
     check_eq(left, [*range(sequence(full), follower.last() + 1)], "the deltas")
     check(full.exists() and notes.exists(), "too much was removed")
+
+
+@long("src/backup/", "src/verbs/backup.c")
+def test_damage_a_signal_and_a_new_password() -> None:
+    node = Members(1, 1, [*HISTORY, "--requirepass", "sesame"]).start().nodes[0]
+    with Follower(node) as follower:
+        follower.catch_up()
+    follower.files("delta")[0].write_bytes(b"")
+    with follower:
+        wait_until(lambda: len(follower.files("full")) == 2, VERB_SECONDS, "a full backup")
+        follower.process.send_signal(signal.SIGUSR1)
+        wait_until(lambda: len(follower.files("full")) == 3, VERB_SECONDS, "another")
+        with node.client() as client:
+            client.call("ACL", "SETUSER", "default", "resetpass", ">new")
+            client.call("CLIENT", "KILL", "TYPE", "normal")
+        check_eq(follower.process.wait(VERB_SECONDS), 1, "exit status")
+    check_eq(follower.breaks(), set(), "cuts without a delta")
+
+
+@long("src/backup/")
+def test_full_backups_without_deltas_become_rarer() -> None:
+    node = Members(1, 1, HISTORY).start().nodes[0]
+    follower = Follower(node)
+    follower.words[follower.words.index("30ms")] = "500ms"
+
+    def holds_back() -> bool:
+        for time in 0, "1h":
+            node.call("CONFIG", "SET", "history-time", time)
+        return "the next one waits" in follower.output.read_text()
+
+    with follower:
+        wait_until(holds_back, VERB_SECONDS, "a pause")
+        follower.catch_up("delta")
 
 
 @long("src/backup/", "src/snapshot/records.c")
