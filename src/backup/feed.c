@@ -21,6 +21,8 @@
  */
 #include "backup/feed.h"
 
+#include <openssl/sha.h>
+
 #include "backup/catalog.h"
 
 /* Four of these fit into one request batch of the router, and each into one entry. */
@@ -53,7 +55,7 @@ static void recall_flights(struct feed *f)
     }
 }
 
-void feed_deinit(struct feed *f)
+static void release_records(struct feed *f)
 {
     recall_flights(f);
     blob_unref(f->next.open);
@@ -61,9 +63,15 @@ void feed_deinit(struct feed *f)
     buf_deinit(&f->head);
 }
 
+void feed_deinit(struct feed *f)
+{
+    release_records(f);
+    omap_deinit(&f->scripts);
+}
+
 void feed_restart(struct feed *f, struct backup_chain *chain, uint64_t attempt)
 {
-    feed_deinit(f);
+    release_records(f);
     feed_init(f);
     f->chain = chain;
     f->attempt = attempt;
@@ -131,6 +139,21 @@ static bool pin_expiry(const struct feed *f, struct backup_record *r)
     return object_due_ms(&r->object) <= time_ms;
 }
 
+/* A delta has all scripts if anything in the catalog has changed, and each costs a write. */
+static enum status store_script(struct feed *f, const struct backup_record *r)
+{
+    uint8_t digest[SHA256_DIGEST_LENGTH];
+    struct bytes name = bytes_of(SHA256(r->bytes.data, r->bytes.size, digest), sizeof digest);
+    if (omap_has(&f->scripts, name)) {
+        return STATUS_OK;
+    }
+    enum status s = backup_catalog_store(f->link, r, f->attempt);
+    if (s == STATUS_OK) {
+        omap_put(&f->scripts, name, NULL);
+    }
+    return s;
+}
+
 /* The catalog's records come first, so no reply is outstanding when one is stored. */
 static enum status read_record(struct feed *f)
 {
@@ -152,7 +175,8 @@ static enum status read_record(struct feed *f)
         buf_append_bytes(&f->window, backup_chain_encoded(f->chain));
         return STATUS_OK;
     }
-    s = backup_catalog_store(f->link, r, f->attempt);
+    s = r->kind == BACKUP_SCRIPT ? store_script(f, r)
+                                 : backup_catalog_store(f->link, r, f->attempt);
     f->has_catalog_record = s != STATUS_OK;
     if (s == STATUS_OK) {
         f->catalog_bytes += backup_chain_encoded(f->chain).size;

@@ -3,6 +3,7 @@
 #define BACKUP_FEED_H
 
 #include "backup/chain.h"
+#include "base/omap.h"
 #include "client/link.h"
 #include "client/window.h"
 #include "format/loading.h"
@@ -29,6 +30,7 @@ struct feed {
     /* private */
     struct buf window; /* the records from window_offset on */
     struct buf head;
+    struct omap scripts; /* the digests of those that are stored */
     uint64_t window_offset;
     uint64_t catalog_bytes;
     bool has_catalog_record; /* It is in catalog_record, and not stored yet. */

@@ -15,6 +15,7 @@ backup_lib = static_library(
         'ports.c',
         'reader.c',
         'replay.c',
+        'replay_standby.c',
         'restore.c',
         'retention.c',
         'settings.c',

@@ -480,6 +480,12 @@ static enum status try_abort(struct restore *r)
     if (!loading_is_closed(state) || state->order.phase == LOAD_ENDING) {
         return error_set(&r->link->error, STATUS_NOT_FOUND, "the cluster has no load to give up");
     }
+    if (loading_is_standby(state) && !r->options->accepts_loss) {
+        return error_set(&r->link->error,
+                         STATUS_EXISTS,
+                         "the cluster is a standby, which --promote opens; to delete its data, add "
+                         "--accept-loss");
+    }
     r->number = state->order.number;
     return give_up(r, loading_id(&state->order));
 }

@@ -13,7 +13,7 @@ struct restore_options {
     uint64_t lock_delay_ms; /* No named lock is granted for so long after the cluster has opened. */
     uint64_t patience_ms;   /* It gives up after so long without progress; 0 selects a minute. */
     uint32_t batch_bytes;   /* of records in one command; 0 selects the default */
-    bool accepts_loss;      /* Slots that no file has stay empty. */
+    bool accepts_loss;      /* Slots that no file has stay empty; a standby may lose data. */
     bool keeps_settings;    /* The cluster keeps its own, whatever the backup has. */
     bool flushes;           /* The cluster is emptied first, and may have users. */
     void (*note)(const char *line); /* is needed only for that */

@@ -262,6 +262,7 @@ static enum status choose(struct timeline *t, uint64_t time_ms, struct backup_fi
                          timestamp_text(time_ms).text,
                          timestamp_text(t->listing.files[0].time_ms).text);
     }
+    ensure(t->listing.files != NULL);
     *out_name = *last;
     size_t next = seek(t, last->sequence + 1);
     if (last->time_ms == time_ms || next == t->listing.count ||
@@ -396,6 +397,7 @@ static enum status check_end(struct timeline *t, const struct moment *at)
                          "no delta leads from the standby's moment to %s",
                          backup_file_name(*last).text);
     }
+    ensure(t->listing.files != NULL);
     return check_gap(t, at->sequence, t->listing.files[seek(t, at->sequence + 1)], TIMELINE_LATEST);
 }
 

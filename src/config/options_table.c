@@ -656,7 +656,8 @@ const struct option options_restore_table[] = {
              "that is in force, and 0 lifts it"},
     {"--accept-loss", NULL, OPTION_FLAG, offsetof(struct options_restore, accepts_loss),
      .help = "go on even if a rescued or partial backup lacks some slots, if --promote cannot\n"
-             "apply all files, or if --follow --flush would empty a promoted standby."},
+             "apply all files, if --abort would empty a standby, or --follow --flush a cluster\n"
+             "that was promoted or restored."},
     {"--flush", NULL, OPTION_FLAG, offsetof(struct options_restore, flushes),
      .help = "first delete all keys, functions, marks, named locks and znodes of the cluster, as\n"
              "after a rehearsal. The backup's users replace the cluster's."},

@@ -82,11 +82,12 @@ static enum status restore(const struct options_restore *o,
     return s;
 }
 
-static enum status give_up(struct client_link *link)
+static enum status give_up(const struct options_restore *o, struct client_link *link)
 {
     static const char awaits[] = "still awaits a restore; --open lets clients in without one";
     bool is_awaited = false;
-    enum status s = backup_restore_abort(link, &(struct restore_options){0}, &is_awaited);
+    struct restore_options options = {.accepts_loss = o->accepts_loss};
+    enum status s = backup_restore_abort(link, &options, &is_awaited);
     if (s == STATUS_NOT_FOUND && is_awaited) {
         return error_set(&link->error, s, "the cluster has no load to give up, and %s", awaits);
     }
@@ -132,7 +133,7 @@ static enum status run(const struct options_restore *o,
         return replay_run(o, options, until_ms, link);
     }
     if (o->aborts) {
-        return give_up(link);
+        return give_up(o, link);
     }
     if (o->opens) {
         return open_empty(link);

@@ -117,7 +117,7 @@ static const char *const help_lines[] = {
     "LOAD STATE",
     "FILL <key> <head> <records>",
     "    Return how far the groups are, and give one records, for `dougong restore`.",
-    "STANDBY (BEGIN | STORE | COMMIT | STATE) ...",
+    "STANDBY (BEGIN | STORE | COMMIT | STATE | CLUSTER) ...",
     "    Stage a delta and have all groups apply it, for `dougong restore`.",
     "CATALOG (STATE | READ | SETTINGS | SCRIPTS <cursor>|VERSION | STORE <kind> <bytes>)",
     "    Give or take users, libraries and scripts, for `dougong backup` and `restore`.",

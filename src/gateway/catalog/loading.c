@@ -12,6 +12,7 @@
 #include "placement/map.h"
 #include "protocol/error_texts.h"
 
+#define IS_STANDBY "the cluster is a standby, which `dougong restore --promote` opens"
 #define CLOSER_PAUSE_MS 200u
 
 static uint32_t group_count(const struct catalog_routine *routine)
@@ -79,7 +80,9 @@ static void stop_awaiting(struct catalog_routine *routine)
         (loading_awaits(&state) && !set_awaited(routine, &state, false))) {
         return;
     }
-    if (loading_shuts_out(&state)) {
+    if (loading_is_standby(&state)) {
+        resp_write_error(&routine->out, "ERR " IS_STANDBY);
+    } else if (loading_shuts_out(&state)) {
         resp_write_error(&routine->out,
                          "ERR a load is under way; finish it, or first give it up with "
                          "`dougong restore --abort`");
@@ -303,6 +306,8 @@ static void begin(struct catalog_routine *routine)
     if (!loading_is_closed(&state)) {
         resp_write_error(&routine->out,
                          "NOTEMPTY the cluster is not empty: a client has just written");
+    } else if (!is_named(routine, &state) && loading_is_standby(&state)) {
+        resp_write_error(&routine->out, "NOTEMPTY " IS_STANDBY);
     } else if (!is_named(routine, &state) || (order.takes_deltas && !state.order.takes_deltas)) {
         resp_write_errorf(&routine->out,
                           "NOTEMPTY the cluster is loading '%.*s'; finish that, or give it up with "

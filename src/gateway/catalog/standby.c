@@ -336,6 +336,8 @@ void catalog_standby(struct catalog_routine *routine)
 {
     if (load_is_form(routine, "state", 3, 3)) {
         load_report_all(routine);
+    } else if (load_is_form(routine, "cluster", 3, 3)) {
+        resp_write_bulk(&routine->out, routine->catalog->options.cluster_id);
     } else if (routine->pass == 0) {
         resp_write_error(&routine->out, "ERR deltas need DOUGONG LOAD BEGIN");
     } else if (load_is_form(routine, "begin", ARG_SERVE, ARG_SERVE + 1) &&

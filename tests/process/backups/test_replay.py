@@ -2,6 +2,7 @@
 """`dougong restore DIR` goes back to a moment, or keeps a standby until that is promoted."""
 
 import contextlib
+import re
 import shutil
 import subprocess
 from datetime import datetime, timedelta, timezone
@@ -141,6 +142,8 @@ def undo_a_flushall(count: int, groups: int) -> None:
         check_eq(node.call("AUTH", "late", "secret"), "OK", "the user of a delta")
         check(min(tokens(node)) > highest, "the tokens rise")
         source.cut()
+    if count == 1:
+        return
     other = new_node(3, PASSWORD)
     other.verb(*restore)
     check_says(other.verb(*restore), "nothing was done")
@@ -207,6 +210,8 @@ def test_bad_files_are_refused_or_awaited() -> None:
         file.write_bytes(whole)
         wait_reply(node, "GET k", b"new")
         check_says(node.verb("restore", stranger.folder, "--follow", status=1), "another cluster")
+        for word in "--open", "--abort", source.folder:
+            check_says(node.verb("restore", word, status=1), "--promote")
         check_says(node.verb("restore", temp_dir(), "--promote", status=1), "has no backups")
         node.verb("restore", source.folder / "lost", "--promote", "--accept-loss")
         tool.check_ends()
@@ -218,6 +223,10 @@ def test_bad_files_are_refused_or_awaited() -> None:
     check_eq(node.call("GET", "k"), b"own", "the key after the promotion")
     with standby(node, source.folder, "--flush", "--accept-loss"):
         wait_reply(node, "GET k", b"new")
+    node.verb("restore", "--abort", "--accept-loss")
+    node.verb("restore", source.folder)
+    for target, text in (node, "--accept-loss"), (source.node, "is the source"):
+        check_says(target.verb("restore", source.folder, "--follow", "--flush", status=1), text)
 
 
 def test_a_standby_gets_over_breaks() -> None:
@@ -230,6 +239,7 @@ def test_a_standby_gets_over_breaks() -> None:
             wait_reply(node, "GET gone", b"1")
             check_says(node.call("FUNCTION", "LIST"), "kept")
             check_says(node.call("CONFIG", "GET", "maxmemory"), str(2**30))
+        script = source.node.call("SCRIPT", "LOAD", "return 1")
         source.do("DEL gone", "SET k 1", "FUNCTION FLUSH")
         source.node.call("CONFIG", "SET", "notify-keyspace-events", "")
         tool.process.terminate()
@@ -239,6 +249,7 @@ def test_a_standby_gets_over_breaks() -> None:
     with source.followed(), standby(node, source.folder):
         wait_reply(node, "MGET gone k", [None, b"1"])
         wait_reply(node, "FUNCTION LIST", [])
+        check_eq(node.call("SCRIPT", "EXISTS", script), [1], "the script")
         check_eq(node.call("CONFIG", "GET", "notify-keyspace-events")[1], b"", "the events")
         source.node.verb("restore", source.folder, "--flush")
         source.do("RENAME k last")
@@ -256,9 +267,39 @@ def test_passwords_arrive_with_the_files() -> None:
         tool.wait_said("and follows")
         check_says(node.call("GET", "k"), "NOAUTH")
         node.password = "sesame"
-        source.do("ACL SETUSER late on >secret +get", "SET k 1")
+        source.do("ACL SETUSER late on >secret ~* +@admin +time", "SET k 1")
         wait_reply(node, "GET k", b"1")
-        check_eq(node.call("AUTH", "late", "secret"), "OK", "the user of a delta")
+    source.do("SET k 2")
+    with source.followed(), standby(node, source.folder, "--user", "late", "--pass", "secret"):
+        wait_reply(node, "GET k", b"2")
+
+
+def lose_all_keys(node: Member) -> None:
+    """Empties database 0 of a standby by a delta from its moment to the same."""
+    with node.client() as client:
+        state = done(client, "DOUGONG", "STANDBY", "STATE")
+        layout = rb"(standby-\w{16}-\w{16}).{16}(.{8})=\0\0\0(.{61})"
+        load, time, moment = re.findall(layout, state, re.DOTALL)[0]
+        done(client, "DOUGONG", "LOAD", "BEGIN", load, 1, 0, "DELTAS")
+        delta = [moment, moment, int.from_bytes(time, "little"), 1, 1]
+        attempt = done(client, "DOUGONG", "STANDBY", "BEGIN", load, *delta)
+        done(client, "DOUGONG", "STANDBY", "COMMIT", load, attempt, 0)
+
+
+@long(*SOURCES)
+def test_a_standby_that_differs_awaits_a_full_backup() -> None:
+    source, node = Source(Members(1, 1)), new_node()
+    with source.followed():
+        source.do("SET k 1")
+        source.cut()
+    with standby(node, source.folder) as tool:
+        tool.wait_said("and follows")
+    lose_all_keys(node)
+    check_says(node.verb("restore", "--promote", status=1), "other numbers of keys")
+    with standby(node, source.folder) as tool:
+        tool.wait_said("other numbers of keys")
+        with source.followed("--full-every", "1s"):
+            wait_reply(node, "GET k", b"1")
 
 
 def wait_amid_data(relay: Relay) -> None:

@@ -65,7 +65,7 @@
     "+LOAD STATE\r\n"                                                                              \
     "+FILL <key> <head> <records>\r\n"                                                             \
     "+    Return how far the groups are, and give one records, for `dougong restore`.\r\n"         \
-    "+STANDBY (BEGIN | STORE | COMMIT | STATE) ...\r\n"                                            \
+    "+STANDBY (BEGIN | STORE | COMMIT | STATE | CLUSTER) ...\r\n"                                  \
     "+    Stage a delta and have all groups apply it, for `dougong restore`.\r\n"                  \
     "+CATALOG (STATE | READ | SETTINGS | SCRIPTS <cursor>|VERSION | STORE <kind> <bytes>)\r\n"     \
     "+    Give or take users, libraries and scripts, for `dougong backup` and `restore`.\r\n"      \

@@ -1,0 +1,116 @@
+/* What replay.c and replay_standby.c share. */
+#ifndef BACKUP_REPLAY_INTERNAL_H
+#define BACKUP_REPLAY_INTERNAL_H
+
+#include "backup/replay.h"
+#include "backup/restore_steps.h"
+#include "backup/settings.h"
+#include "base/list.h"
+
+/* The id of the load is one of these, the source's id, and that of the first full backup. */
+#define ID_OF_STANDBY "standby-"
+#define ID_OF_RECOVERY "until-"
+#define ID_PART_BYTES 16
+
+#define REPLAY_DIFFERS "the cluster has other numbers of keys than its source had"
+
+/* The cluster keeps this for the tool, as the name of its moment. */
+struct bookmark {
+    struct moment moment;
+    uint64_t lead; /* The source's counter has been seen so far ahead of this cluster's clock. */
+    uint32_t counts_crc; /* of the numbers of keys in the source's databases */
+    bool has_events;     /* The source has set notify-keyspace-events. */
+};
+
+struct replay {
+    struct restore restore;
+    const struct replay_options *options;
+    struct replay_result result;
+    struct timeline timeline;
+    struct backup_summary needs; /* what the cluster must have room and clocks for */
+    bool is_standby;
+    bool promotes;
+    bool is_done;
+    bool has_flushed;
+    bool has_filled; /* The cluster has all of the open full backup. */
+    bool has_floor;  /* It has that of the promotion. */
+    bool has_followed;
+    bool differs;                       /* The cluster has other numbers of keys than its moment. */
+    struct bookmark at;                 /* by the last survey */
+    struct timeline_file file;          /* that a standby is taking */
+    struct moment file_base;            /* The standby was here when that was chosen. */
+    uint64_t staged_bytes;              /* by another tool, at the last look */
+    uint64_t leap_ms;                   /* From then on a full backup may bridge a gap. */
+    uint64_t search_ms;                 /* So long has this call read the directory in vain. */
+    struct backup_settings_text stored; /* by this process */
+};
+
+struct delta {
+    struct bookmark to;
+    struct backup_chain *chain; /* NULL if there are no records */
+    uint64_t floor;
+    uint32_t flushed;
+};
+
+static inline struct replay *replay_of(struct restore *restore)
+{
+    return container_of(restore, struct replay, restore);
+}
+
+static inline const struct loading_order *order_of(const struct replay *r)
+{
+    return &r->restore.survey.decided.order;
+}
+
+static inline enum status refuse(struct replay *r, enum status s, const char *text)
+{
+    return error_set(&r->restore.link->error, s, "%s", text);
+}
+
+/* Another connection does not help with a file. */
+static inline enum status blame_files(struct replay *r, enum status s)
+{
+    r->restore.feed.has_bad_file = s != STATUS_OK;
+    return s;
+}
+
+static inline bool is_staging(const struct replay *r)
+{
+    const struct loading_delta *delta = &order_of(r)->delta;
+    return delta->stage == DELTA_STAGING && delta->attempt == r->restore.feed.attempt;
+}
+
+static inline bool has_ended(const struct replay *r)
+{
+    return order_of(r)->phase == LOAD_ENDING || order_of(r)->phase == LOAD_ENDED;
+}
+
+static inline uint64_t lead_over(const struct replay *r, uint64_t clock, uint64_t operations)
+{
+    return MAX(r->at.lead, MAX(operations, clock) - clock);
+}
+
+static inline bool must_flush(const struct replay *r)
+{
+    return r->options->restore.flushes && !r->has_flushed && r->restore.number == 0;
+}
+
+/* Takes over a load whose id begins like this one. Returns false if the cluster has none. */
+bool replay_adopt(struct replay *r, const char *id, size_t size);
+/* Names the load that begins with this full backup, unless one of its source is under way. */
+void replay_name_load(struct replay *r, const struct moment *full);
+/* Gives the counter that the cluster's clock alone would give. */
+MUST_CHECK enum status replay_read_clock(struct replay *r, uint64_t *out_counter);
+MUST_CHECK enum status replay_send_delta(struct replay *r, const struct delta *d);
+/* Takes a step towards the moment of an open file. */
+MUST_CHECK enum status replay_apply(struct replay *r, const struct timeline_file *f);
+void replay_close_file(struct replay *r, struct timeline_file *f);
+/* Sets `differs`. It is BUSY while the cluster applies a delta. */
+MUST_CHECK enum status replay_compare_counts(struct replay *r);
+/* Takes steps until one fails or sets `is_done`. */
+MUST_CHECK enum status replay_take_steps(struct replay *r,
+                                         enum status (*step)(struct restore *restore));
+MUST_CHECK enum status replay_note_end(struct replay *r, enum status s);
+MUST_CHECK enum status replay_flush(struct replay *r);
+
+#endif
