@@ -7,7 +7,7 @@
 TEST(settings_have_their_bytes_and_no_others_are_read)
 {
     uint8_t golden[] = {2, 0, 0, 0, 0, 0, 0, 0, 0, 4, 0, 0, 0, 0, 0, 0, 7, 0, 3};
-    struct evict_settings s = {2, 1024, EVICT_VOLATILE_TTL, 0x300};
+    struct evict_settings s = {2, 1024, EVICT_VOLATILE_TTL, .databases = 0x300};
     struct buf out;
     buf_init(&out, sizeof golden);
     evict_settings_append(&out, &s);
@@ -48,7 +48,7 @@ TEST(only_an_edited_option_changes_a_setting)
         {10, NOT_GIVEN, 30, 30},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        struct evict_settings s = {5, rows[i].in_force, EVICT_ALLKEYS_LRU, 2};
+        struct evict_settings s = {5, rows[i].in_force, EVICT_ALLKEYS_LRU, .databases = 2};
         struct evict_change before = option(rows[i].before);
         struct evict_change now = option(rows[i].now);
         struct evict_change change = evict_change_between(&before, &now, &s);

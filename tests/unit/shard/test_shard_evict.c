@@ -16,7 +16,10 @@ static struct census *census;
 
 static void configure(enum evict_policy policy, uint16_t databases)
 {
-    struct evict_settings settings = {w->shard->state.maxmemory.version + 1, 0, policy, databases};
+    struct evict_settings settings = {w->shard->state.maxmemory.version + 1,
+                                      0,
+                                      policy,
+                                      .databases = databases};
     struct buf encoded;
     buf_init(&encoded, KIB);
     evict_settings_append(&encoded, &settings);

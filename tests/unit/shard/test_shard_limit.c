@@ -244,7 +244,7 @@ TEST(late_settings_change_nothing)
     struct buf late;
     struct ask a;
     buf_init(&late, KIB);
-    evict_settings_append(&late, &(struct evict_settings){1, 1, EVICT_ALLKEYS_LRU, 1});
+    evict_settings_append(&late, &(struct evict_settings){1, 1, EVICT_ALLKEYS_LRU, .databases = 1});
     ask_internal(w, &a, COMMAND_ID_SETLIMIT, buf_bytes(&late), (struct request_id){0}, 0);
     await(w, &a);
     CHECK_EQ(shard_limit(w->shard)->max_bytes, ROOMY);
