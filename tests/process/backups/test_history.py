@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The history of changes: its settings, and its way through splits, moves, restarts and upgrades."""
+"""The settings of the history, and its way through splits, moves, restarts and upgrades."""
 
 import os
 from typing import Any
