@@ -133,6 +133,11 @@ enum status shard_history_read(struct shard *s, const struct command_call *call)
     enum status status = STATUS_OK;
     bool is_valid = history_request_read(call->args[1], &r.request);
     ensure(is_valid);
+    if (!s->state.history.is_on && s->state.maxmemory.history.time_ms > 0) {
+        /* CONFIG SET may be answered already, while the group's level has yet to rise. */
+        resp_write_error(call->reply, "TRYAGAIN the history is about to begin");
+        return STATUS_OK;
+    }
     if (!s->state.history.is_on) {
         reply.result = HISTORY_IS_OFF;
     } else if (history_point_equal(r.request.from, (struct history_point){0})) {
