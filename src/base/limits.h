@@ -375,6 +375,11 @@
 #define LIMIT_FEED_REPLY_BYTES (4u * MIB)
 /* Limits the prefix of CHANGES.READ. */
 #define LIMIT_FEED_PREFIX_BYTES 1024u
+/*
+ * Limits the changes that a transaction or a batch of scripts overwrites again. Each counts with
+ * its key, its value and 15 bytes. Beyond it the history has only the last change of each key.
+ */
+#define LIMIT_INTERIM_BYTES (4u * MIB)
 
 /* ---- The history of changes ------------------------------------------------------------------ */
 

@@ -8,6 +8,7 @@
 
 /* The header is followed by a key or a page's name, and then by an object or the page. */
 #define EFFECT_BYTES 12u
+#define INTERIM_BYTES 3u
 
 static bool names_page(const struct effect *e)
 {
@@ -54,6 +55,15 @@ bool effect_write(struct view *view, struct buf *out, const struct effect *e)
         buf_append(out, &e->event, sizeof e->event);
         return true;
     }
+    if (e->kind == EFFECT_INTERIM) {
+        append_header(out, e, e->key.size, INTERIM_BYTES + e->interim.value.size);
+        buf_append_bytes(out, e->key);
+        buf_append_u8(out, (uint8_t)e->interim.type);
+        buf_append_u8(out, e->interim.has_value);
+        buf_append_u8(out, e->interim.is_deleted);
+        buf_append_bytes(out, e->interim.value);
+        return true;
+    }
     struct bytes key = effect_has_key(e) ? e->key : (struct bytes){0};
     struct object object = e->object;
     object.version = EFFECT_VERSION;
@@ -85,8 +95,22 @@ static bool is_consistent(enum effect_kind kind, uint64_t key_bytes, uint64_t ob
         return key_bytes <= LIMIT_KEY_BYTES && object_bytes == 1;
     case EFFECT_STAGE:
         return key_bytes == PAGE_NAME_BYTES && object_bytes == sizeof(uint32_t);
+    case EFFECT_INTERIM:
+        return key_bytes <= LIMIT_KEY_BYTES &&
+               object_bytes <= INTERIM_BYTES + LIMIT_HISTORY_VALUE_BYTES;
     }
     return false;
+}
+
+static bool read_interim(struct bytes bytes, struct interim *out)
+{
+    struct decoder d = decoder_of(bytes);
+    out->type = (enum object_type)decode_u8(&d);
+    out->has_value = decode_bool(&d);
+    out->is_deleted = decode_bool(&d);
+    out->value = d.rest;
+    return !d.has_failed && out->type < OBJECT_TYPE_END &&
+           (out->has_value ? out->type == OBJECT_TYPE_STRING : out->value.size == 0);
 }
 
 enum status effect_take(struct bytes *effects, struct effect *out_effect)
@@ -97,7 +121,7 @@ enum status effect_take(struct bytes *effects, struct effect *out_effect)
     }
     struct effect e = {.kind = (enum effect_kind)decode_u8(&d)};
     e.database = decode_u8(&d);
-    if (e.kind > EFFECT_STAGE || !decode_zeros(&d, sizeof(uint16_t))) {
+    if (e.kind > EFFECT_INTERIM || !decode_zeros(&d, sizeof(uint16_t))) {
         return STATUS_UNSUPPORTED;
     }
     uint32_t key_bytes = decode_u32(&d);
@@ -105,7 +129,8 @@ enum status effect_take(struct bytes *effects, struct effect *out_effect)
     e.key = decode_bytes(&d, key_bytes);
     struct bytes object = decode_bytes(&d, object_bytes);
     if (d.has_failed || e.database > DATABASE_MARKS ||
-        !is_consistent(e.kind, key_bytes, object_bytes)) {
+        !is_consistent(e.kind, key_bytes, object_bytes) ||
+        (e.kind == EFFECT_INTERIM && !read_interim(object, &e.interim))) {
         return STATUS_MALFORMED;
     }
     e.event = e.kind == EFFECT_EVENT ? object.data[0] : 0;
@@ -204,6 +229,9 @@ enum status effect_apply(const struct effect *e, struct view *view)
     case EFFECT_FLUSH:
         view_flush(view);
         return STATUS_OK;
+    case EFFECT_INTERIM:
+        return view->ops->put_interim != NULL ? view->ops->put_interim(view, e->key, &e->interim)
+                                              : STATUS_OK;
     case EFFECT_PAGE:
         unreachable("a page is put as a blob");
     case EFFECT_EVENT:

@@ -12,10 +12,11 @@
 enum effect_kind {
     EFFECT_PUT = 1,
     EFFECT_DELETE = 2,
-    EFFECT_FLUSH = 3, /* empties a database; precedes its other effects */
-    EFFECT_PAGE = 4,  /* writes a page of an object that the same effects put */
-    EFFECT_EVENT = 5, /* changes nothing; names what has happened to a key (LEVEL_CHANGES) */
-    EFFECT_STAGE = 6, /* changes nothing; starts a piece whose pages are staged (LEVEL_SPLITS) */
+    EFFECT_FLUSH = 3,   /* empties a database; precedes its other effects */
+    EFFECT_PAGE = 4,    /* writes a page of an object that the same effects put */
+    EFFECT_EVENT = 5,   /* changes nothing; names what has happened to a key (LEVEL_CHANGES) */
+    EFFECT_STAGE = 6,   /* changes nothing; starts a piece whose pages are staged (LEVEL_SPLITS) */
+    EFFECT_INTERIM = 7, /* precedes the PUT or DELETE of its key, for the history (LEVEL_HISTORY) */
 };
 
 /* Versions are assigned when effects are applied (TXN-18). Until then they have this value. */
@@ -24,10 +25,11 @@ enum effect_kind {
 struct effect {
     enum effect_kind kind;
     uint8_t database;
-    struct bytes key;      /* for PUT, DELETE and EVENT */
+    struct bytes key;      /* for PUT, DELETE, EVENT and INTERIM */
     struct object object;  /* for PUT: the object (the view sets the versions) */
     struct page_name name; /* for PAGE; for STAGE: the last page so far */
     struct bytes page;
+    struct interim interim;
     uint32_t epoch; /* for STAGE in a record: the database's flush epoch */
     uint8_t event;  /* for EVENT: an enum event */
 };

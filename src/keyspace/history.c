@@ -120,6 +120,39 @@ void history_add_flush(struct view_local *v)
     history_add(v, &record);
 }
 
+/* The row goes with the first deletion, so that the effects behind it record no second one. */
+enum status history_put_interim(struct view *view, struct bytes key, const struct interim *interim)
+{
+    struct view_local *v = container_of(view, struct view_local, base);
+    struct history *history = v->history;
+    if (history != NULL && interim->is_deleted) {
+        v->history = interim->type == 0 ? history : NULL;
+        enum status status = view_delete(view, key);
+        v->history = history;
+        if (status != STATUS_OK && status != STATUS_NOT_FOUND) {
+            return status;
+        }
+    }
+    if (history == NULL || interim->type == 0) {
+        return STATUS_OK;
+    }
+    reached("history: a change is overwritten before its commit");
+    struct history_record record = {
+        .kind = HISTORY_SET,
+        .type = interim->type,
+        .version = ++*v->operations,
+        .key = key,
+        .value = interim->value,
+        .has_value = interim->has_value,
+    };
+    history_add(v, &record);
+    if (interim->is_deleted) {
+        ++*v->operations;
+        history_add_removal(v, key, &(struct object){.type = interim->type}, TOUCH_DELETED);
+    }
+    return STATUS_OK;
+}
+
 /* ---- beginning and trimming ------------------------------------------------------------------ */
 
 void history_begin(struct history *h, uint64_t seed, uint64_t now_ms)

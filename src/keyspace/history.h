@@ -17,6 +17,8 @@ void history_add_removal(struct view_local *v,
                          const struct object *old,
                          enum touch_kind cause);
 void history_add_flush(struct view_local *v);
+/* This is put_interim of a group's own view. */
+enum status history_put_interim(struct view *view, struct bytes key, const struct interim *interim);
 
 /* Turns a history on. No earlier point of it is valid afterwards (HISTORY-3). */
 void history_begin(struct history *h, uint64_t seed, uint64_t now_ms);

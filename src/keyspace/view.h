@@ -99,6 +99,14 @@ struct extent_transfer {
     uint16_t slot;
 };
 
+/* This is a change that a later one of the same write set has overwritten (FEED-8). */
+struct interim {
+    struct bytes value;
+    enum object_type type; /* of an object that was put, or 0 if none was */
+    bool has_value;
+    bool is_deleted; /* The key was deleted then. */
+};
+
 struct view_ops {
     enum status (*get)(struct view *v, struct bytes key, struct object *out_object);
     enum status (*range)(struct view *v, uint16_t slot, uint32_t hash, view_range_fn fn, void *ctx);
@@ -108,6 +116,8 @@ struct view_ops {
     void (*count)(struct view *v, struct view_counts *out_counts);
     /* Works like bands_count. Only a group's own view has this. */
     struct view_counts (*count_bands)(struct view *v, uint64_t bands);
+    /* Only a group's own view has this. It fails as `delete` does. */
+    enum status (*put_interim)(struct view *v, struct bytes key, const struct interim *interim);
     void (*flush)(struct view *v);
     void (*spare)(struct view *v, const struct extent *extent);
     /* Commands reach the rest through pages.h. get_page lends a page; put_page takes it over. */

@@ -654,6 +654,7 @@ static const struct view_ops local_ops = {
     .count = local_count,
     .count_bands = local_count_bands,
     .flush = local_flush,
+    .put_interim = history_put_interim,
     .spare = local_spare,
     .get_page = local_get_page,
     .put_page = local_put_page,

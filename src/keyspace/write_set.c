@@ -67,6 +67,33 @@ static void count_change(struct write_set *v,
 }
 
 /*
+ * Commands and scripts of different clients may share a write set, and each of their changes
+ * belongs into the history (FEED-8). `own` is the object that is overwritten, or NULL for a
+ * deletion.
+ */
+static void keep_interim(struct write_set *v,
+                         struct bytes key,
+                         const struct object *own,
+                         bool is_deleted)
+{
+    if (v->history.time_ms == 0 || v->has_lost_interims || v->database >= LIMIT_DATABASES) {
+        return;
+    }
+    struct effect e = {EFFECT_INTERIM, v->database, key, .interim = {.is_deleted = is_deleted}};
+    if (own != NULL) {
+        e.interim.type = own->type;
+        e.interim.has_value = v->history.value_bytes > 0 && own->type == OBJECT_TYPE_STRING &&
+                              !object_has_pages(own) && own->value.size <= v->history.value_bytes;
+        e.interim.value = e.interim.has_value ? own->value : (struct bytes){0};
+    }
+    effect_append(&v->interims, &e);
+    if (v->interims.size > LIMIT_INTERIM_BYTES) {
+        v->has_lost_interims = true; /* A part of them could lack the deletion of a key. */
+        buf_clear(&v->interims, 0);
+    }
+}
+
+/*
  * Takes over the new row, or NULL, of the key that was just found. Only a plain string stays
  * counted when it is replaced, as every level must agree on that; a list could otherwise take only
  * a few thousand pushes.
@@ -76,6 +103,9 @@ static void replace_row(struct write_set *v,
                         const struct object *before,
                         struct blob *row)
 {
+    if (own != NULL) {
+        keep_interim(v, bytes_from(buf_bytes(&v->row_key), 1), before, row == NULL);
+    }
     v->written_bytes -= own != NULL && !object_is_plain(before) ? own->size : 0;
     v->written_bytes += row != NULL ? row->size : 0;
     v->changes++;
@@ -129,6 +159,7 @@ static enum status write_set_put(struct view *view, struct bytes key, const stru
     row.created_version = status == STATUS_OK ? before.created_version : WRITE_SET_UNASSIGNED;
     if (status != STATUS_OK && v->says_created && omap_has(&v->rows, row_key(v, key))) {
         omap_put(&v->recreated, row_key(v, key), NULL);
+        keep_interim(v, key, NULL, true);
     }
     struct blob *blob = blob_create(object_size(&row));
     /* Encode before replacing the old row, because the value may borrow from it. */
@@ -387,6 +418,7 @@ void write_set_init(struct write_set *v, struct view *below)
         .below = below,
     };
     buf_init(&v->row_key, 1 + LIMIT_KEY_BYTES);
+    buf_init(&v->interims, BUF_UNBOUNDED);
 }
 
 void write_set_clear(struct write_set *v)
@@ -394,6 +426,8 @@ void write_set_clear(struct write_set *v)
     omap_deinit(&v->rows);
     omap_deinit(&v->pages);
     omap_deinit(&v->recreated);
+    buf_clear(&v->interims, 0);
+    v->has_lost_interims = false;
     v->flushed = 0;
     v->written_bytes = 0;
     memset(v->added, 0, sizeof v->added);
@@ -405,12 +439,15 @@ void write_set_move(struct write_set *to, struct write_set *from)
     to->rows = from->rows;
     to->pages = from->pages;
     to->recreated = from->recreated;
+    to->interims = from->interims;
+    to->has_lost_interims = from->has_lost_interims;
     to->flushed = from->flushed;
     to->written_bytes = from->written_bytes;
     memcpy(to->added, from->added, sizeof to->added);
     omap_init(&from->rows);
     omap_init(&from->pages);
     omap_init(&from->recreated);
+    buf_init(&from->interims, BUF_UNBOUNDED);
     write_set_clear(from);
 }
 
@@ -452,6 +489,12 @@ static void visit_keys(const struct write_set *v, struct visit *to)
     for (uint8_t database = 0; v->flushed >> database != 0; database++) {
         if ((v->flushed & 1u << database) != 0) {
             visit(to, &(struct effect){.kind = EFFECT_FLUSH, .database = database});
+        }
+    }
+    struct bytes rest = buf_bytes(&v->interims);
+    for (struct effect e; rest.size > 0 && effect_take(&rest, &e) == STATUS_OK;) {
+        if (!write_set_has_flushed(v, e.database)) { /* It may be from before the flush. */
+            visit(to, &e);
         }
     }
     while (omap_next(&v->rows, &at, &item)) {
@@ -543,7 +586,7 @@ static bool commit_key(void *ctx, const struct effect *e)
 enum status write_set_commit(const struct write_set *v)
 {
     struct visit to = {.fn = commit_key, .ctx = v->below, .goes_on = true};
-    if (!view_spend(v->below, v->rows.bytes)) {
+    if (!view_spend(v->below, v->rows.bytes + v->interims.size)) {
         return STATUS_BUSY;
     }
     spare_extents(v);
@@ -557,5 +600,5 @@ enum status write_set_commit(const struct write_set *v)
 
 uint64_t write_set_bytes(const struct write_set *v)
 {
-    return omap_memory(&v->rows) + omap_memory(&v->pages);
+    return omap_memory(&v->rows) + omap_memory(&v->pages) + v->interims.capacity;
 }

@@ -8,6 +8,7 @@
 
 #include "base/limits.h"
 #include "base/omap.h"
+#include "evict/settings.h"
 #include "keyspace/effects.h"
 
 /* This stands for a version, or a created version, that only the commit will assign. */
@@ -30,14 +31,18 @@ struct write_set {
      * gets a new created version (LOCK-17).
      */
     bool says_created;
+    /* If the owner sets this to a history that is on, overwritten changes yield effects too. */
+    struct history_settings history;
     uint64_t written_bytes; /* what counts towards LIMIT_TRANSACTION_ROWS_BYTES */
     uint64_t changes;       /* how often a key was put or deleted */
     /* private */
     struct view *below;
-    uint8_t database;      /* the selected database */
-    struct omap rows;      /* (database, key) → object, or NULL if deleted */
-    struct omap pages;     /* (database, name) → page */
-    struct omap recreated; /* (database, key) of those that were deleted and put again */
+    uint8_t database;       /* the selected database */
+    struct omap rows;       /* (database, key) → object, or NULL if deleted */
+    struct omap pages;      /* (database, name) → page */
+    struct omap recreated;  /* (database, key) of those that were deleted and put again */
+    struct buf interims;    /* effects, in the order of their changes */
+    bool has_lost_interims; /* They have exceeded their limit. */
     struct buf row_key;
     uint32_t flushed; /* one bit per flushed database, whose keys in `below` are hidden */
     struct {
@@ -73,7 +78,7 @@ void write_set_each_key(struct write_set *v, view_range_fn fn, void *ctx);
  * committed.
  */
 void write_set_assume_absent(struct write_set *v, uint8_t database, struct bytes key);
-/* Visits the changes as effects: flushes, then keys, then pages. Returns false once fn has. */
+/* Visits the effects: flushes, interims, keys, then pages. Returns false once fn has. */
 typedef bool (*write_set_effect_fn)(void *ctx, const struct effect *effect);
 MUST_CHECK bool write_set_each_effect(const struct write_set *v, write_set_effect_fn fn, void *ctx);
 /* Appends those effects. It may pause as view_append does. */

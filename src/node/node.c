@@ -428,6 +428,7 @@ static void create_txn(struct node *node)
         .may_have_lost = &node->cluster.may_have_lost,
         .piece_keys = node->options.piece_keys,
         .census = node->census,
+        .history = &node->maxmemory.history,
     };
     node->txn = txn_create(node->env, node->router, &node->stats, &options);
     node->combiner = combiner_create(node->txn);

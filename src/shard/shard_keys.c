@@ -289,7 +289,7 @@ static bool each_effect(struct bytes effects, command_key_fn fn, void *ctx)
 {
     struct effect e;
     while (effects.size > 0 && effect_take(&effects, &e) == STATUS_OK) {
-        if (effect_has_key(&e) && !fn(ctx, e.database, e.key, true)) {
+        if ((effect_has_key(&e) || e.interim.is_deleted) && !fn(ctx, e.database, e.key, true)) {
             return false;
         }
     }

@@ -26,6 +26,7 @@ VALUE_BYTES = 1024
 FEED_CHANGES = 10000
 FEED_REPLY_BYTES = 4 << 20
 FEED_PREFIX_BYTES = 1024
+INTERIM_BYTES = 4 << 20
 
 
 def turn_on(c):
@@ -105,6 +106,29 @@ def test_each_kind_of_change_has_its_fields(cluster):
         check_eq(changes_behind(c, position, "alldb", "prefix", "{k}"), wanted, "in all")
         position = c.pipeline([["SET", "a", 1], ["CHANGES.POSITION"], ["SET", "b", 1]])[1]
         check_eq([x[2] for x in changes_behind(c, position)], [b"b"], "amid a pipeline")
+
+
+def test_writes_that_share_a_commit_have_a_change_each(cluster):
+    def as_script(command):
+        return ["EVAL", "redis.call(unpack(ARGV))", 1, command[1], *command]
+
+    steps = [None, b"1", b"2", None, b"3", None, b"4", b"5", None]
+    with cluster.nodes[0].client() as c:
+        for keys, values in itertools.product(("a", "abc"), (steps, steps[1:-1])):
+            plain = [["SET", k, v] if v else ["DEL", k] for v in values for k in keys]
+            scripts = [as_script(command) for command in plain]
+            transactions = [[["MULTI", "STRICT"], *body, ["EXEC"]] for body in (plain, scripts)]
+            for commands in (plain, scripts, *transactions):
+                c.call("SET", "a", 0)
+                position = turn_on(c)
+                c.pipeline(commands)
+                got = [x[4] for x in changes_behind(c, position, "PREFIX", "a")]
+                check_eq(got, values, f"the values of {commands[:2]}")
+        key = "k" * (4096 - 16)
+        for count, wanted in ((INTERIM_BYTES // 4096 + 1,) * 2, (INTERIM_BYTES // 4096 + 2, 1)):
+            position = turn_on(c)
+            c.call("EVAL", "for i = 1, ARGV[1] do redis.call('SET', KEYS[1], 1) end", 1, key, count)
+            check_eq(len(changes_behind(c, position)), wanted, f"the changes of {count} writes")
 
 
 def test_bad_input_is_refused(cluster):

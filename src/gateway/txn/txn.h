@@ -49,7 +49,8 @@ struct txn_options {
     const uint64_t *script_time_ms;
     /* If not 0, a piece has about this many keys, and a transaction with more is large. */
     uint32_t piece_keys;
-    const struct census *census; /* borrowed; may be NULL */
+    const struct census *census;            /* borrowed; may be NULL */
+    const struct history_settings *history; /* likewise */
 };
 
 struct txn_manager *txn_create(struct env *env,

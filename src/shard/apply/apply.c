@@ -87,6 +87,7 @@ static enum status run(struct shard *s, const struct shard_command *c, struct bu
     }
     shard_view_begin(s, v, c->head.database);
     s->apply.write_set.says_created = s->state.level >= LEVEL_LOCKS;
+    s->apply.write_set.history = s->state.maxmemory.history;
     shard_changes_begin(s, c->command);
     struct command_call call = shard_call(s, c, &v->base, reply);
     call.seed = shard_place_command(s, &s->progress, &v->execution);

@@ -22,6 +22,7 @@ struct script_preview *script_preview_create(struct script_batch *b)
     d->rewrites = s->apply.view.rewrites;
     write_set_init(&d->write_set, &s->apply.view.base);
     write_set_move(&d->write_set, &b->write_set);
+    d->write_set.history = b->write_set.history;
     s->script_queue->preview_bytes += bytes;
     return d;
 }
@@ -39,6 +40,9 @@ bool script_preview_holds(const struct shard *s, const struct script_preview *d,
 {
     bool needs_events = s->apply.write_set.base.observer != NULL;
     bool has_same_rows = d->rewrites == s->apply.view.rewrites;
-    return !needs_events && has_same_rows && d->level == s->state.level &&
+    const struct history_settings *now = &s->apply.write_set.history;
+    bool has_same_interims = d->write_set.history.time_ms == now->time_ms &&
+                             d->write_set.history.value_bytes == now->value_bytes;
+    return !needs_events && has_same_interims && has_same_rows && d->level == s->state.level &&
            d->expired_ms == shard_expired_ms(s, time_ms);
 }

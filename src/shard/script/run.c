@@ -90,6 +90,7 @@ void script_batch_begin(struct script_batch *b)
     b->has_unlogged = false;
     b->view.execution.extent_next.serial = 0;
     b->write_set.says_created = s->state.level >= LEVEL_LOCKS;
+    b->write_set.history = s->state.maxmemory.history;
     b->write_set.now_ms = shard_expired_ms(s, b->now_ms);
     b->view.deletions = s->state.deletions;
     /* Sizes decide what MAXLEN ~ trims, and the entry must repeat what the script has seen. */

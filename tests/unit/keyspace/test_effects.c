@@ -54,6 +54,22 @@ TEST(golden_and_back)
     buf_deinit(&out);
 }
 
+TEST(an_interim_change_and_back)
+{
+    static const uint8_t bytes[] = {7, 3, 0, 0, 1, 0, 0, 0, 4, 0, 0, 0, 'k', 1, 1, 0, 'v'};
+    struct bytes rest = bytes_of(bytes, sizeof bytes);
+    struct buf out = buf_empty(sizeof bytes);
+    struct effect e;
+    CHECK_EQ(effect_take(&rest, &e), STATUS_OK);
+    CHECK(e.interim.type == OBJECT_TYPE_STRING && e.interim.has_value && !e.interim.is_deleted);
+    CHECK_BYTES(e.interim.value, bytes_of_text("v"));
+    effect_append(&out, &e);
+    CHECK_BYTES(buf_bytes(&out), bytes_of(bytes, sizeof bytes));
+    out.data[13] = OBJECT_TYPE_END;
+    CHECK_EQ(effects_check(buf_bytes(&out)), STATUS_MALFORMED);
+    buf_deinit(&out);
+}
+
 TEST(every_cut_within_one_is_refused)
 {
     for (size_t size = 0; size < sizeof golden; size++) {
@@ -76,7 +92,8 @@ TEST(contradictions_are_refused)
         {0, 0, STATUS_MALFORMED, "no kind"},
         {0, 5, STATUS_MALFORMED, "an event without its number"},
         {0, 6, STATUS_MALFORMED, "a stage without its page"},
-        {0, 7, STATUS_UNSUPPORTED, "a kind of a newer build"},
+        {0, 7, STATUS_MALFORMED, "an interim change without its type"},
+        {0, 8, STATUS_UNSUPPORTED, "a kind of a newer build"},
         {0, 2, STATUS_OK, "whole, and still no such effect: a delete of the empty key is one"},
         {1, DATABASES_STORED, STATUS_MALFORMED, "unknown database"},
         {1, DATABASE_ZNODES, STATUS_MALFORMED, "the tree, which no transaction changes"},

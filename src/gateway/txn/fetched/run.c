@@ -387,6 +387,9 @@ void txn_gateway_run_once(struct txn *t)
     write_set.now_ms = f->view.keeps_expired ? 0 : f->view.now_ms;
     write_set.says_due = true;
     write_set.says_created = txn_has_level(t->m, LEVEL_LOCKS);
+    if (t->m->options.history != NULL) {
+        write_set.history = *t->m->options.history;
+    }
     changes_init(&events);
     event_namer_init(&namer, &events);
     write_set.base.observer = txn_has_level(t->m, LEVEL_CHANGES) ? &namer.observer : NULL;
