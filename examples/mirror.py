@@ -10,7 +10,7 @@ import sys
 from typing import Any
 
 from nodes import retry
-from redis import ResponseError
+from redis import Redis, ResponseError
 from redis.crc import key_slot
 
 SCHEMA = """
@@ -21,7 +21,10 @@ SCHEMA = """
 
 
 def call(*words: object) -> Any:
-    return retry(lambda r: r.execute_command(*words, NEVER_DECODE=True))
+    def step(r: Redis) -> Any:
+        return r.execute_command(*words, NEVER_DECODE=True)
+
+    return retry(step)
 
 
 def put(db: sqlite3.Connection, key: bytes, value: bytes | None) -> None:

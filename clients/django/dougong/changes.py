@@ -5,7 +5,7 @@ from typing import Any, NamedTuple, Optional, Union
 
 from .calls import is_on_event_loop
 from .errors import PositionGone
-from .nodes import Nodes, checked, has_code
+from .nodes import Command, Nodes, checked, has_code
 
 COUNT = 1000
 # Even an idle feed yields this often, so that a stored position does not grow old.
@@ -48,7 +48,7 @@ def change_of(fields: list[Any]) -> Change:
 class Changes:
     """Yields batches for ever. After an exception or a cancelled wait it goes on where it was."""
 
-    def __init__(self, nodes: Nodes, position: str, options: list[object], whole: bool) -> None:
+    def __init__(self, nodes: Nodes, position: str, options: Command, whole: bool) -> None:
         wait_ms = max(1, int(1000 * min(WAIT_SECONDS, nodes.timeout / 2)))
         self._nodes = nodes
         self._options = [*options, "BLOCK", wait_ms, *(["WHOLE"] if whole else [])]
