@@ -82,6 +82,20 @@ enum run_content {
     RUN_STREAMS, /* Readers and consumers have got entries. The next two count only beside this. */
     RUN_STREAMS_TOGETHER,
     RUN_CLAIMED,
+    RUN_FEED, /* Readers of the change feed have got changes. */
+    RUN_FEED_WHOLE,
+    RUN_FEED_EXPIRED,
+    RUN_FEED_EVICTED,
+    RUN_FEED_FLUSHED,
+    RUN_FEED_PAGES,
+    RUN_FEED_PIECES,
+    RUN_FEED_SNAPSHOTS,
+    RUN_FEED_MOVED,
+    RUN_FEED_GONE,
+    RUN_FEED_SPLIT,
+    RUN_FEED_CUTS,
+    RUN_FEED_LATE,
+    RUN_FEED_WENT_BACK,
     RUN_EVICTIONS, /* Keys were evicted amid faults. The next seven count only beside this. */
     RUN_EVICTED_PAGES,
     RUN_EVICTED_WATCHES,

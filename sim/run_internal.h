@@ -53,6 +53,7 @@ struct run {
     struct deploys deploys;
     struct stale_clients stale;
     struct cache cache;
+    struct feed_clients feed;
     struct znodes znodes;
     struct lock_clients lock_clients;
     struct acl_clients acl_clients;
@@ -122,6 +123,8 @@ void run_evictions(struct run *r);
 /* Tells stories about copied directories (plans/copies_stories.c). The second ends the run. */
 void run_copies(struct run *r);
 void run_copies_restore_all(struct run *r);
+/* Ends a run of the plan `changes` whose members are fixed (plans/changes.c). */
+void run_changes_go_back(struct run *r);
 /* Returns whether the event that the plan is meant to cause has happened. */
 bool run_has_purpose(const struct run *r);
 /* Returns true if the run has a goal, and does not contain it yet. */

@@ -39,6 +39,7 @@ static void on_turned(void *owner, struct sim_env *e)
 {
     struct run *r = owner;
     watch_see_slots(&r->watch, e);
+    feed_clients_turned(&r->feed, e);
     if (plan_has_outages(&r->plan)) {
         majorities_turned(&r->majorities, e);
     }
@@ -64,6 +65,9 @@ static void on_eviction_seen(void *owner,
                              const struct object *o)
 {
     struct run *r = owner;
+    if (r->plan.feed.is_on) {
+        mirrors_note_eviction(&r->feed.mirrors, database, key, o->version);
+    }
     if (r->plan.znodes.has_flushes && database < LIMIT_DATABASES) {
         r->znodes.evictions++;
     } else {
@@ -156,6 +160,7 @@ static void run_init(struct run *r)
                  &r->workload,
                  plan->kind == PLAN_COMBINED || plan->kind == PLAN_MEMBERS);
     cache_init(&r->cache, &r->workload, &plan->cache);
+    feed_clients_init(&r->feed, &r->workload, &plan->feed);
     znodes_init(&r->znodes, &r->workload, &r->faults, &plan->znodes);
     lock_clients_init(&r->lock_clients, &r->workload, &r->faults, &plan->lock_clients);
     acl_clients_init(&r->acl_clients, &r->workload, &plan->acl_clients);
@@ -348,6 +353,24 @@ static void note_evictions(const struct run *r, bool out_contains[RUN_CONTENT_CO
     }
 }
 
+static void note_feed(const struct run *r, bool out_contains[RUN_CONTENT_COUNT])
+{
+    const struct feed_clients *f = &r->feed;
+    if (tally_is_contained(&f->kinds[HISTORY_SET])) {
+        out_contains[RUN_FEED] = true;
+        out_contains[RUN_FEED_WHOLE] = tally_is_contained(&f->wholes);
+        out_contains[RUN_FEED_EXPIRED] = tally_is_contained(&f->kinds[HISTORY_EXPIRED]);
+        out_contains[RUN_FEED_EVICTED] = tally_is_contained(&f->kinds[HISTORY_EVICTED]);
+        out_contains[RUN_FEED_FLUSHED] = tally_is_contained(&f->kinds[HISTORY_FLUSHED]);
+        out_contains[RUN_FEED_PAGES] = tally_is_contained(&f->journal_changes);
+        out_contains[RUN_FEED_PIECES] =
+            r->plan.env.piece_keys > 0 && tally_is_contained(&f->wide_transfers);
+        out_contains[RUN_FEED_SNAPSHOTS] = r->watch.snapshots > 0;
+        out_contains[RUN_FEED_MOVED] = out_contains[RUN_CHANGES];
+        out_contains[RUN_FEED_GONE] = f->gone > 0;
+    }
+}
+
 static bool has_split(const struct run *r, uint32_t group)
 {
     for (uint32_t child = 1; child <= r->watch.slots.group_count; child++) {
@@ -418,6 +441,9 @@ static void note_point(void *ctx, const struct coverage_point *point)
         {"combine: a combination is dissolved", RUN_DISSOLVED, 1},
         {"combine: the client of a member is gone", RUN_DEPARTED, 1},
         {"combine: the outcome is unknown", RUN_CARRIER_UNKNOWN, 1},
+        {"changes: a reader passes a split", RUN_FEED_SPLIT, 1},
+        {"changes: a reader reaches a cut", RUN_FEED_CUTS, 1},
+        {"changes: a group is late", RUN_FEED_LATE, 1},
         {"volumes: one is lost for good", RUN_VOLUME_LOST, 1},
         {"volumes: one displaces its stand-in", RUN_VOLUME_LATE, 1},
         {"node: a directory starts over", RUN_STARTED_OVER, 1},
@@ -531,6 +557,7 @@ static struct run_result run_result(const struct run *r)
     result.contains[RUN_BACKUPS_ACROSS] = r->backups.has_crossed;
     run_deltas_note(r, result.contains);
     note_evictions(r, result.contains);
+    note_feed(r, result.contains);
     note_znodes(r, result.contains);
     note_copies(r, result.contains);
     note_combinations(r, result.contains);
@@ -610,6 +637,9 @@ void run_seed(uint64_t seed,
     }
     if (!r.world.is_failed) {
         clients_check(&r);
+    }
+    if (r.plan.feed.is_on && !r.plan.admin.is_on && !r.world.is_failed) {
+        run_changes_go_back(&r);
     }
     *out_result = run_result(&r);
     if (plan_has_backups(&r.plan) && !r.world.is_failed) {

@@ -142,6 +142,14 @@ PLANS = [
         quotas={"runs with streams": {"*": 30}},
     ),
     Plan(
+        "changes",
+        first(80),
+        sample=1,
+        checked=1,
+        sources=["src/gateway/changes/", "src/shard/history/", "sim/clients/changes/"],
+        quotas={"runs with the change feed": {"*": 1, "whole": 40, "split": 20, "cuts": 20}},
+    ),
+    Plan(
         "backups",
         first(40),
         sample=1,

@@ -37,13 +37,14 @@
 const char *plan_name(enum plan_kind kind)
 {
     static const char *const names[PLAN_KIND_COUNT] = {
-        "sole",     "calm",     "failover",  "leaders", "mixed",    "network",     "pauses",
-        "crashes",  "wipe",     "snapshots", "garbage", "full",     "rot",         "expiry",
-        "deals",    "gateways", "waiters",   "locks",   "users",    "subscribers", "large",
-        "combined", "spans",    "orders",    "stale",   "mixes",    "copies",      "streams",
-        "backups",  "deltas",   "evictions", "znodes",  "clocks",   "members",     "rejoins",
-        "heirs",    "learners", "spread",    "leases",  "restarts", "joins",       "volumes",
-        "cuts",     "zones",    "hosts",     "five",    "recovery", "backlog",     "splits",
+        "sole",     "calm",     "failover",  "leaders", "mixed",   "network",     "pauses",
+        "crashes",  "wipe",     "snapshots", "garbage", "full",    "rot",         "expiry",
+        "deals",    "gateways", "waiters",   "locks",   "users",   "subscribers", "large",
+        "combined", "spans",    "orders",    "stale",   "mixes",   "copies",      "streams",
+        "backups",  "deltas",   "evictions", "znodes",  "changes", "clocks",      "members",
+        "rejoins",  "heirs",    "learners",  "spread",  "leases",  "restarts",    "joins",
+        "volumes",  "cuts",     "zones",     "hosts",   "five",    "recovery",    "backlog",
+        "splits",
     };
     ensure(kind < PLAN_KIND_COUNT);
     return names[kind];
@@ -420,6 +421,7 @@ static void pick_short(struct plan *plan, uint64_t seed, struct prng *p)
         [PLAN_BACKUPS] = plan_pick_backups,
         [PLAN_EVICTIONS] = plan_pick_evictions,
         [PLAN_ZNODES] = plan_pick_znodes,
+        [PLAN_CHANGES] = plan_pick_changes,
         [PLAN_RECOVERY] = plan_pick_recovery,
         [PLAN_VOLUMES] = plan_pick_volumes,
     };

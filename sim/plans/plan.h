@@ -4,6 +4,7 @@
 
 #include "sim/clients/blocking/waiters.h"
 #include "sim/clients/cache/cache.h"
+#include "sim/clients/changes/changes.h"
 #include "sim/clients/dying.h"
 #include "sim/clients/locks/locks.h"
 #include "sim/clients/stale.h"
@@ -71,6 +72,7 @@ enum plan_kind {
     PLAN_DELTAS,      /* the same for deltas, which a second run replays */
     PLAN_EVICTIONS,   /* the same for a cache with a limit */
     PLAN_ZNODES,      /* the same for ZooKeeper's clients */
+    PLAN_CHANGES,     /* the same for readers of the change feed */
     PLAN_CLOCKS,      /* the same for clocks that are wrong by up to years */
     PLAN_MEMBERS,     /* nodes join, leave and die; no seed picks this or those below either */
     PLAN_REJOINS,     /* This and the next two are the scenarios of members_stories.h. */
@@ -130,6 +132,7 @@ struct plan {
     struct waiters_options waiters;
     struct lock_clients_options lock_clients;
     struct cache_options cache;
+    struct feed_clients_options feed;
     struct stale_options stale;
     struct znodes_options znodes;
     struct acl_clients_options acl_clients;
@@ -210,6 +213,8 @@ void plan_pick_deltas(struct plan *plan, uint64_t seed, struct prng *p);
 void plan_pick_evictions(struct plan *plan, struct prng *p);
 /* Turns a plan into PLAN_ZNODES (znodes.c). */
 void plan_pick_znodes(struct plan *plan, struct prng *p);
+/* Turns a plan into PLAN_CHANGES (changes.c). */
+void plan_pick_changes(struct plan *plan, struct prng *p);
 /* Turns a plan into PLAN_CLOCKS (clocks.c). */
 void plan_pick_clocks(struct plan *plan, uint64_t seed, struct prng *p);
 /* Turns a plan into PLAN_RECOVERY (recovery.c). */

@@ -23,7 +23,7 @@ enum plan_kind plan_base_of_splits(uint64_t seed)
 static bool has_splits(const struct plan *plan, uint64_t seed)
 {
     if (plan->kind == PLAN_STREAMS || plan_has_backups(plan) || plan->kind == PLAN_EVICTIONS ||
-        plan->kind == PLAN_ORDERS ||
+        plan->kind == PLAN_ORDERS || plan->kind == PLAN_CHANGES ||
         (plan->kind == PLAN_MEMBERS && plan_is_for_cluster_mode(seed))) {
         return seed % 3 != 0;
     }

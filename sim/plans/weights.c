@@ -301,6 +301,7 @@ static const struct weight_list {
     [PLAN_DELTAS] = {LIST(at_deals)},
     [PLAN_EVICTIONS] = {LIST(at_deals)},
     [PLAN_ZNODES] = {LIST(at_locks), LIST(at_network)},
+    [PLAN_CHANGES] = {LIST(at_deals), LIST(at_followers), LIST(at_members)},
     [PLAN_CLOCKS] = {LIST(at_locks), LIST(at_clocks)},
     [PLAN_MEMBERS] = {LIST(at_members)},
     [PLAN_SPREAD] = {LIST(at_members)},

@@ -222,6 +222,8 @@ void node_check(const struct node *node);
 /* Returns true if each row belongs to one replica. It is slow. */
 bool node_audit_rows(struct node *node);
 void node_group(const struct node *node, uint32_t group, struct node_group *out_group);
+/* Returns the offset up to which the replica here has trimmed its history, or 0 without one. */
+uint64_t node_history_start(const struct node *node, uint32_t group);
 /* Returns the number of members, or 0 unless this node leads and their list is committed. */
 unsigned node_group_members(const struct node *node,
                             uint32_t group,

@@ -265,6 +265,7 @@ unit_tests = {
     'verbs': ['key_file', 'show'],
     'main': ['cores', 'large_blocks'],
     'sim': [
+        'change_feed',
         'connections',
         'disk',
         'evicted_lists',

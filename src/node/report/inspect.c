@@ -49,6 +49,12 @@ uint32_t node_group_count(const struct node *node)
     return node->cluster.has_started_groups ? node_groups(node) : 0;
 }
 
+uint64_t node_history_start(const struct node *node, uint32_t group)
+{
+    const struct shard *shard = node->groups[group].shard;
+    return shard != NULL ? shard_history(shard)->start : 0;
+}
+
 void node_group(const struct node *node, uint32_t number, struct node_group *out_group)
 {
     *out_group = (struct node_group){0};

@@ -1,0 +1,165 @@
+/* This file makes the plan `changes`, and tells its last story, in which all directories go back.
+ */
+#include "cluster/identity/bootstrap.h"
+#include "sim/clients/values.h"
+#include "sim/machine/disk_image.h"
+#include "sim/run_internal.h"
+
+#define FAULTS_US (8 * SECOND_US)
+#define TICK_US (10 * MS_US)
+#define PATIENCE_US (40 * SECOND_US)
+#define WRITES_MAX 3u
+
+static void pick_nodes(struct plan *plan, struct prng *p)
+{
+    struct sim_env_options *o = &plan->env;
+    o->groups = prng_chance(p, 40) ? BOOTSTRAP_GROUPS : (uint32_t)prng_between(p, 1, 3);
+    o->election_timeout_ms = (uint32_t)prng_between(p, 600, 1200);
+    o->piece_keys = prng_chance(p, 500) ? (uint32_t)prng_between(p, 1, 4) : 0;
+    o->has_small_steps = prng_chance(p, 500);
+    o->trailing_bytes = prng_between(p, 1, 8) * KIB;
+    o->payload_bytes = prng_chance(p, 400) ? 1 : 0; /* A short absence then needs a snapshot. */
+    o->store_write_back_rows += 32;
+    o->log_segment_bytes = 32 * KIB;
+    o->snapshot_rate += MIB;
+    o->buffer_memory = 0;
+    o->job_delay_us_max /= 2;
+    o->down_us_max /= 2;
+    o->start_crash_per_mille /= 2;
+    plan->network.latency_us_max = 100 + plan->network.latency_us_max / 2;
+    plan->network.tiny_chunk_per_mille /= 16;
+    plan->network.slow_write_per_mille /= prng_chance(p, 100) ? 1 : 100;
+    plan->faults.gap_us_max = prng_between(p, 1500, 4000) * MS_US;
+    plan->faults.weight[SIM_FAULT_FILL] = 0;
+    plan->faults_us = FAULTS_US;
+}
+
+void plan_pick_changes(struct plan *plan, struct prng *p)
+{
+    struct workload_options *w = &plan->workload;
+    if (prng_chance(p, 250)) {
+        struct plan fixed = *plan;
+        do { /* A gentle run would allow no faults. */
+            *plan = fixed;
+            plan_pick_members(plan, p);
+        } while (plan->admin.is_gentle);
+    }
+    pick_nodes(plan, p);
+    w->clients = 1;
+    w->pipeline_max = 4;
+    w->pipeliners = 0;
+    w->think_us_max = SECOND_US / 2;
+    w->has_order = w->has_tight_memory = w->has_full_disks = false;
+    w->has_scripts = prng_chance(p, 300);
+    plan->has_objects = plan->has_sets = prng_chance(p, 200);
+    plan->has_large = plan->has_writers = plan->waiters.is_on = false;
+    plan->deals = (struct deals_options){
+        .clients = 1,
+        .lists = 4,
+        .accounts = 3,
+        .groups = plan->env.groups,
+        .think_us_max = 400 * MS_US,
+    };
+    plan->feed = (struct feed_clients_options){.is_on = true, .has_trims = prng_chance(p, 300)};
+    if (!plan->has_objects && prng_chance(p, 300)) {
+        plan_give_cache(plan);
+    }
+    plan->deals.has_listings = w->has_scripts;
+}
+
+/* ---- directories that go back ---------------------------------------------------------------- */
+
+struct story {
+    struct run *run;
+    struct asker asker;
+    struct buf text; /* of the last reply */
+    bool is_settled; /* Asking again would not change it. */
+};
+
+static void on_told(void *owner, enum fate fate, struct bytes replies)
+{
+    struct story *s = owner;
+    struct resp_value v = asker_take(&(struct bytes){replies.data, replies.size});
+    buf_clear(&s->text, SIZE_MAX);
+    buf_append_bytes(&s->text, v.text);
+    s->is_settled = starts_with(v.text, "GONE ") || feed_is_answered(&s->asker, fate, replies);
+    if (s->is_settled && v.type == RESP_TYPE_ARRAY) {
+        s->is_settled = starts_with(bytes_from(replies, replies.size - strlen(":0\r\n")), ":0");
+    }
+}
+
+static void insist(struct story *s, const char *command, struct bytes argument)
+{
+    struct world *w = &s->run->world;
+    struct bytes words[] = {bytes_of_text(command), argument};
+    uint64_t until_us = w->now_us + world_paced(w, PATIENCE_US);
+    for (s->is_settled = false; !s->is_settled && !w->is_failed; run_for(s->run, TICK_US)) {
+        if (w->now_us > until_us) {
+            world_fail(w, "%s is not answered", command);
+        } else if (!s->asker.is_busy) {
+            asker_add_words(&s->asker, words, argument.size > 0 ? 2 : 1);
+            asker_send(&s->asker, FEED_PATIENCE_US);
+        }
+    }
+}
+
+static struct buf write_and_take_position(struct story *s, const char *key, unsigned least)
+{
+    struct buf position = buf_empty(BUF_UNBOUNDED);
+    for (uint64_t left = prng_between(&s->run->prng, least, WRITES_MAX); left > 0; left--) {
+        insist(s, "INCR", bytes_of_text(key));
+    }
+    insist(s, "CHANGES.POSITION", (struct bytes){0});
+    buf_append_bytes(&position, buf_bytes(&s->text));
+    return position;
+}
+
+static bool is_gone(struct story *s, const struct buf *position)
+{
+    insist(s, "CHANGES.READ", buf_bytes(position));
+    return starts_with(buf_bytes(&s->text), "GONE ");
+}
+
+static void go_back(struct run *r, struct sim_image *images)
+{
+    for (unsigned i = 0; i < r->plan.nodes && !r->world.is_failed; i++) {
+        r->nodes[i].is_kept_down = true;
+        sim_env_crash(&r->nodes[i], SIM_CRASH_KILL);
+        sim_image_restore(&images[i], &r->nodes[i]);
+    }
+    watch_forget(&r->watch);
+    run_for(r, SECOND_US);
+    for (unsigned i = 0; i < r->plan.nodes && !r->world.is_failed; i++) {
+        sim_env_release(&r->nodes[i]);
+    }
+}
+
+/* The new past has records of the same size, and ends before, at or behind the lost position. */
+void run_changes_go_back(struct run *r)
+{
+    struct story s = {.run = r, .text = buf_empty(BUF_UNBOUNDED)};
+    struct sim_image images[PLAN_NODES_MAX];
+    asker_init(&s.asker, &r->workload, prng_next(&r->prng), on_told, &s);
+    struct buf kept = write_and_take_position(&s, "{past}a", 0);
+    for (unsigned i = 0; i < r->plan.nodes; i++) {
+        sim_image_init(&images[i]);
+        sim_image_take(&images[i], &r->nodes[i], false);
+    }
+    struct buf lost = write_and_take_position(&s, "{past}b", 1);
+    go_back(r, images);
+    struct buf fresh = write_and_take_position(&s, "{past}c", 0);
+    if (!is_gone(&s, &lost)) {
+        world_fail(&r->world, "a position of a lost past is not gone");
+    } else if (!r->plan.feed.has_trims && (is_gone(&s, &kept) || is_gone(&s, &fresh))) {
+        world_fail(&r->world, "a position is gone although its past is kept");
+    }
+    r->contains[RUN_FEED_WENT_BACK] = true;
+    for (unsigned i = 0; i < r->plan.nodes; i++) {
+        sim_image_deinit(&images[i]);
+    }
+    asker_abandon(&s.asker);
+    buf_deinit(&kept);
+    buf_deinit(&lost);
+    buf_deinit(&fresh);
+    buf_deinit(&s.text);
+}
