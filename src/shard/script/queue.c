@@ -476,7 +476,7 @@ static bool is_full(const struct script_batch *b)
 {
     return (b->work > 0 && scripts_are_spent(b->shard->options.scripts)) ||
            b->work > shard_work(b->shard, SHARD_TURN_WORK) ||
-           b->outcomes.size > LIMIT_ENTRY_BYTES ||
+           b->outcomes.size > LIMIT_ENTRY_BYTES || b->write_set.has_lost_interims ||
            b->write_set.written_bytes > LIMIT_ENTRY_ROWS_BYTES ||
            b->shard->script_queue->reply_bytes > REPLY_BYTES_MAX;
 }

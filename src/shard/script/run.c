@@ -444,7 +444,10 @@ static enum command_result run_command(struct script_runner *runner, struct comm
         w->written_bytes > written_bytes) {
         r->added_bytes += w->written_bytes - written_bytes;
     }
-    bool fits = w->written_bytes <= LIMIT_TRANSACTION_ROWS_BYTES || stop(r, STOP_GATEWAY);
+    /* The earlier scripts of the batch must not lose their changes with this one (FEED-8). */
+    bool harms_others = w->has_lost_interims && r->batch->outcomes.size > 0;
+    bool fits = (w->written_bytes <= LIMIT_TRANSACTION_ROWS_BYTES && !harms_others) ||
+                stop(r, STOP_GATEWAY);
     return fits ? result : COMMAND_NOT_CACHED;
 }
 
