@@ -3,6 +3,7 @@
 
 The position is committed together with the rows, so the program may be killed at any time. It
 commits only at whole positions, so readers of the file never see a part of a transaction.
+Values beyond history-value-bytes are fetched, and then the commit waits for a pause among those.
 """
 
 import sqlite3
@@ -39,14 +40,18 @@ def fetch(db: sqlite3.Connection, keys: list[bytes]) -> None:
         put(db, key, value)
 
 
-def apply(db: sqlite3.Connection, changes: list[Any]) -> None:
+def apply(db: sqlite3.Connection, changes: list[Any]) -> bool:
+    """Returns whether it has fetched a value, which may be ahead of the position."""
+    has_fetched = False
     for event, _database, key, kind, _version, value in changes:
         if event == b"flushed":
             db.execute("DELETE FROM strings WHERE slot BETWEEN ? AND ?", value)
         elif event == b"set" and kind == b"string" and value is None:
-            fetch(db, [key])  # It is beyond history-value-bytes, so we may get a later value.
+            fetch(db, [key])
+            has_fetched = True
         else:
             put(db, key, value)
+    return has_fetched
 
 
 def copy(db: sqlite3.Connection, prefix: bytes) -> bytes:
@@ -59,16 +64,18 @@ def copy(db: sqlite3.Connection, prefix: bytes) -> bytes:
         fetch(db, [key for key in keys if key.startswith(prefix)])
     while behind > 0:
         position, _, changes, behind = call("CHANGES.READ", position, "PREFIX", prefix)
-        apply(db, changes)
+        behind += apply(db, changes)
     return position
 
 
 def follow(db: sqlite3.Connection, prefix: bytes, position: bytes) -> None:
+    is_ahead = False
     while True:
-        reply = call("CHANGES.READ", position, "PREFIX", prefix, "BLOCK", 1000, "WHOLE")
-        position, is_whole, changes, _ = reply
-        apply(db, changes)
-        if is_whole:
+        wait_ms = 1 if is_ahead else 1000
+        reply = call("CHANGES.READ", position, "PREFIX", prefix, "BLOCK", wait_ms, "WHOLE")
+        position, is_whole, changes, behind = reply
+        is_ahead = apply(db, changes) or (is_ahead and behind > 0)
+        if is_whole and not is_ahead:
             db.execute("DELETE FROM progress")
             db.execute("INSERT INTO progress VALUES (?, ?)", [prefix, position])
             db.commit()

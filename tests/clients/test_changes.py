@@ -9,13 +9,14 @@ import subprocess
 import threading
 from contextlib import closing, contextmanager, suppress
 from pathlib import Path
+from unittest import mock
 
 from harness import GROUPS, TEST_SECONDS, run
 from python_site import raises, urls_of
 
 # These come from the folders that the two above have put on the path.
 from cluster import crc16
-from dougong import Client, PositionGone, Unavailable
+from dougong import Client, DougongError, PositionGone, Unavailable
 from dougong.nodes import nodes_at
 from lib import ROOT, check, check_eq, die_with_parent, temp_dir, wait_until
 
@@ -213,13 +214,28 @@ def test_the_iterator_yields_whole_transfers_over_a_restart(cluster):
         follow(200)
 
 
+def test_the_iterator_holds_only_so_many_changes(cluster):
+    with cluster.nodes[0].client() as c, mock.patch("dougong.changes.HELD_CHANGES_MAX", 2):
+        client, position = Client(urls_of(cluster)), turn_on(c).decode()
+        c.call("MSET", "a", 1, "b", 1, "c", 1)
+        with raises(DougongError, "hold=False"):
+            any(batch.changes for batch in client.changes(position, whole=True, count=1))
+        count = 0
+        for batch in client.changes(position, whole=True, hold=False, count=1):
+            count += len(batch.changes)
+            if batch.is_whole and count > 0:
+                break
+        check_eq(count, 3, "the changes up to a whole position")
+
+
 def test_a_cancelled_wait_loses_no_change(cluster):
     async def main(c):
-        feed = Client(urls_of(cluster)).changes(turn_on(c).decode())
+        url = f"redis://127.0.0.1:{cluster.nodes[0].port}?decode_responses=True"
+        feed = Client(url).changes(turn_on(c).decode())
         waiter = asyncio.ensure_future(anext(feed))
         await asyncio.sleep(0)
         waiter.cancel()
-        c.call("SET", "k", 1)
+        c.call("SET", "k", b"\xff")
         c.call("FLUSHALL")
         changes = []
         while len(changes) < 2:

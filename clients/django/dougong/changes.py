@@ -1,13 +1,15 @@
 """An iterator over the change feed, which goes on through whichever node answers."""
 
 import asyncio
+import re
 from typing import Any, NamedTuple, Optional, Union
 
 from .calls import is_on_event_loop
-from .errors import PositionGone
-from .nodes import Command, Nodes, checked, has_code
+from .errors import DougongError, PositionGone
+from .nodes import Command, Nodes, checked, has_code, nodes_at
 
 COUNT = 1000
+HELD_CHANGES_MAX = 1_000_000
 # Even an idle feed yields this often, so that a stored position does not grow old.
 WAIT_SECONDS = 1.0
 
@@ -30,6 +32,7 @@ class Batch(NamedTuple):
     changes: list[Change]
     position: str
     behind: int
+    is_whole: bool
 
 
 def text_of(word: Union[str, bytes]) -> str:
@@ -48,11 +51,13 @@ def change_of(fields: list[Any]) -> Change:
 class Changes:
     """Yields batches for ever. After an exception or a cancelled wait it goes on where it was."""
 
-    def __init__(self, nodes: Nodes, position: str, options: Command, whole: bool) -> None:
+    def __init__(self, nodes: Nodes, position: str, options: Command, holds: bool) -> None:
         wait_ms = max(1, int(1000 * min(WAIT_SECONDS, nodes.timeout / 2)))
-        self._nodes = nodes
-        self._options = [*options, "BLOCK", wait_ms, *(["WHOLE"] if whole else [])]
-        self._whole = whole
+        # One binary value would stop a reader that decodes its replies.
+        urls = [re.sub(r"(?<=[?&])decode_responses=[^&]*", "", url) for url in nodes.urls]
+        self._nodes = nodes_at(urls, nodes.timeout)
+        self._options = [*options, "BLOCK", wait_ms]
+        self._holds = holds
         self._yielded = self._read = position
         self._held: list[Change] = []
 
@@ -64,13 +69,17 @@ class Changes:
 
     def _take(self, reply: Any) -> Batch:
         position, is_whole, changes, behind = reply[:4]
+        if len(self._held) + len(changes) > HELD_CHANGES_MAX:
+            raise DougongError(
+                f"no position is whole within {HELD_CHANGES_MAX} changes; pass hold=False"
+            )
         self._held += [change_of(fields) for fields in changes]
         self._read = text_of(position)
         if behind > 0 and not changes:
             self._nodes.move_on()  # Another node may reach the group that this one does not.
-        if self._whole and not is_whole:
-            return Batch([], self._yielded, max(behind, 1))
-        batch = Batch(self._held, self._read, behind)
+        if self._holds and not is_whole:
+            return Batch([], self._yielded, max(behind, 1), False)
+        batch = Batch(self._held, self._read, behind, bool(is_whole))
         self._held, self._yielded = [], self._read
         return batch
 

@@ -41,8 +41,10 @@ class Client:
         prefix: Union[str, bytes] = "",
         all_databases: bool = False,
         whole: bool = False,
+        hold: bool = True,
         count: int = COUNT,
     ) -> Changes:
         """Returns the changes behind the position. With `whole`, no batch ends in a transaction."""
         options = ["PREFIX", prefix, "COUNT", count, *(["ALLDB"] if all_databases else [])]
-        return Changes(self._nodes, position, options, whole)
+        options += ["WHOLE"] if whole else []
+        return Changes(self._nodes, position, options, whole and hold)
