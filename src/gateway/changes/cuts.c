@@ -15,13 +15,12 @@
 
 static bool read_cut(struct bytes reply, struct history_position *out)
 {
-    struct resp_value array;
     struct resp_value part;
     uint32_t slot_count = 0;
-    if (resp_value_read(&reply, &array) != STATUS_OK || array.type != RESP_TYPE_ARRAY) {
-        return false;
-    }
     while (resp_value_read(&reply, &part) == STATUS_OK) {
+        if (part.type == RESP_TYPE_ARRAY) {
+            continue; /* A single group answers without one. */
+        }
         struct decoder d = decoder_of(part.text);
         struct cut_summary summary = cut_summary_decode(&d);
         if (d.has_failed || summary.name.group == 0 || summary.name.group > LIMIT_GROUPS) {
@@ -127,6 +126,17 @@ void feed_target_drop(struct feed_reader *r)
     feed_refresh(r);
 }
 
+/* Waiting at the cut for a late group would hold up the changes of the others (FEED-5). */
+static bool can_approach_target(const struct feed_reader *r)
+{
+    bool can = false;
+    feed_each_leg(group, r) {
+        uint64_t end = history_position_get(&r->position.target, group).offset;
+        can = can || (r->position.at.points[group].offset < end && !feed_is_late(r->feed, group));
+    }
+    return can;
+}
+
 void feed_target_check(struct feed_reader *r)
 {
     enum bearing bearing = feed_has_target(r) ? bearing_of(r, &r->position.target) : CUT_IS_AHEAD;
@@ -137,7 +147,7 @@ void feed_target_check(struct feed_reader *r)
             r->legs[group].is_current |= r->has_fresh_target;
         }
     }
-    if (bearing != CUT_IS_AHEAD) {
+    if (bearing != CUT_IS_AHEAD || (feed_has_target(r) && !can_approach_target(r))) {
         feed_target_drop(r);
     }
 }

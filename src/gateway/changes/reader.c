@@ -119,6 +119,17 @@ static bool are_all_quiet(const struct feed_reader *r)
 static bool seek_whole(struct feed_reader *r)
 {
     struct change_feed *f = r->feed;
+    bool is_over = r->request.query.blocks &&
+                   feed_now_us(f) >= MAX(block_end_us(r), r->rested_us + feed_patience_us(f));
+    if (is_over && (r->has_answer || f->cuts.is_busy)) {
+        if (!feed_has_target(r) && r->count > 0) {
+            feed_cut_request(f); /* The next command waits for it. */
+        }
+        return answer(r);
+    }
+    if (f->cuts.is_busy && !r->position.is_whole) {
+        r->restless_rounds = MAX(r->restless_rounds, RESTLESS_ROUNDS_MAX);
+    }
     if (!feed_has_target(r) && (r->is_full || r->restless_rounds >= RESTLESS_ROUNDS_MAX)) {
         feed_cut_request(f);
         if (f->cuts.is_busy) {

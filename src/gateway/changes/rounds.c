@@ -90,7 +90,7 @@ static void on_answered(struct call *call)
 /* ---- asking ---------------------------------------------------------------------------------- */
 
 /* A reader that blocks is woken by the COMMIT, so only a whole position makes it wait for votes. */
-static bool minds_votes(const struct feed_reader *r)
+static bool needs_open_votes(const struct feed_reader *r)
 {
     return r->request.query.wants_whole || !r->request.query.blocks;
 }
@@ -102,7 +102,7 @@ static bool must_await_votes(const struct feed_reader *r, uint32_t group, bool s
         return false;
     }
     return seeks_whole ||
-           (minds_votes(r) && !leg->is_current && r->feed->groups[group].held_calls == 0);
+           (needs_open_votes(r) && !leg->is_current && r->feed->groups[group].held_calls == 0);
 }
 
 static bool must_ask(const struct feed_reader *r, uint32_t group, bool seeks_whole)
@@ -244,7 +244,7 @@ static void take_reply(struct feed_reader *r,
         }
         return;
     }
-    leg->is_current |= !reply->has_votes || c->awaits_votes || !minds_votes(r);
+    leg->is_current |= !reply->has_votes || c->awaits_votes || !needs_open_votes(r);
     leg->is_quiet = !reply->has_votes || (c->awaits_votes && taken == 0);
     leg->quiet_count = c->count_before + taken;
 }

@@ -206,6 +206,12 @@ TEST(a_lost_group_and_its_open_vote_do_not_hold_up_the_others)
     reconnect(&s, &s.writer, s.gateway);
     uint32_t lost = group_with(t, pair, 2, 2);
     uint32_t healthy = group_with(t, pair, 0, 1);
+    char before_cut[sizeof s.position];
+    write_to(&s, lost);
+    write_to(&s, lost);
+    (void)read_changes(&s, "COUNT 1 WHOLE");
+    memcpy(before_cut, s.position, sizeof before_cut);
+    (void)read_changes(&s, "WHOLE");
     sleep_in(&s, "BLOCK 0");
     for (unsigned rest = pair; rest != 0; rest &= rest - 1) {
         sim_env_pause(&t->machines[__builtin_ctz(rest)], 40 * SECOND_US);
@@ -228,9 +234,27 @@ TEST(a_lost_group_and_its_open_vote_do_not_hold_up_the_others)
         slow_reads += took_us >= PROMPT_US;
     }
     CHECK(slow_reads <= 3); /* One in each request timeout waits for the vote. */
+    keep_position(&s, bytes_of_text(before_cut));
+    CHECK(read_changes(&s, "WHOLE") < 250 * MS_US && s.count == 60 && !s.is_whole);
     testbed_run_for(t, 35 * SECOND_US);
     CHECK(read_changes(&s, "WHOLE") < PROMPT_US && s.is_whole && s.behind == 0);
     end_scene(&s);
+}
+
+TEST(a_reader_that_never_catches_up_reaches_a_whole_position)
+{
+    for (uint32_t groups = 1; groups <= 2; groups++) {
+        struct scene s;
+        set_scene(&s, 3, groups);
+        write_to(&s, 1);
+        write_to(&s, 1);
+        for (unsigned i = 1; i <= 3; i++) {
+            write_to(&s, groups);
+            (void)read_changes(&s, "COUNT 1 WHOLE");
+            CHECK(s.count == 1 && s.behind > 0 && s.is_whole == (i == 3));
+        }
+        end_scene(&s);
+    }
 }
 
 static void write_again(struct testbed_client *c)
@@ -260,7 +284,8 @@ TEST(whole_positions_keep_coming_amid_writes_70_ms_apart)
             int64_t count = 0;
             uint64_t took_us = 0;
             do {
-                took_us += read_changes(&s, "COUNT 50 BLOCK 0 WHOLE");
+                took_us +=
+                    read_changes(&s, round % 2 == 0 ? "COUNT 50 BLOCK 0 WHOLE" : "BLOCK 1 WHOLE");
                 count += s.count;
                 CHECK(took_us < 4 * SECOND_US);
             } while (!s.is_whole);
