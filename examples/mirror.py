@@ -1,23 +1,25 @@
 #!/usr/bin/python3
 """mirror.py FILE [PREFIX] keeps a copy of the strings with that prefix in a file of SQLite.
 
-The position is committed together with the rows, so the program may be killed at any time. It
-commits only at whole positions, so readers of the file never see a part of a transaction.
-Values beyond history-value-bytes are fetched, and then the commit waits for a pause among those.
+The position is committed together with the rows, so the program may be killed at any time. While
+progress.whole is 1, the file has no part of a transaction. Values beyond history-value-bytes are
+fetched, and may be too new. If those keep changing, it commits all the same, with whole = 0.
 """
 
 import sqlite3
 import sys
+import time
 from typing import Any
 
 from nodes import retry
 from redis import Redis, ResponseError
 from redis.crc import key_slot
 
+AHEAD_SECONDS_MAX = 1
 SCHEMA = """
     PRAGMA journal_mode = WAL;
     CREATE TABLE IF NOT EXISTS strings (key BLOB PRIMARY KEY, slot INTEGER, value BLOB);
-    CREATE TABLE IF NOT EXISTS progress (prefix BLOB, position BLOB);
+    CREATE TABLE IF NOT EXISTS progress (prefix BLOB, position BLOB, whole INTEGER);
 """
 
 
@@ -69,16 +71,17 @@ def copy(db: sqlite3.Connection, prefix: bytes) -> bytes:
 
 
 def follow(db: sqlite3.Connection, prefix: bytes, position: bytes) -> None:
-    is_ahead = False
+    is_ahead, committed = True, time.monotonic()
     while True:
         wait_ms = 1 if is_ahead else 1000
         reply = call("CHANGES.READ", position, "PREFIX", prefix, "BLOCK", wait_ms, "WHOLE")
         position, is_whole, changes, behind = reply
         is_ahead = apply(db, changes) or (is_ahead and behind > 0)
-        if is_whole and not is_ahead:
+        if is_whole and (not is_ahead or time.monotonic() > committed + AHEAD_SECONDS_MAX):
             db.execute("DELETE FROM progress")
-            db.execute("INSERT INTO progress VALUES (?, ?)", [prefix, position])
+            db.execute("INSERT INTO progress VALUES (?, ?, ?)", [prefix, position, not is_ahead])
             db.commit()
+            committed = time.monotonic()
 
 
 def main(path: str, prefix: bytes) -> None:

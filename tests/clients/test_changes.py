@@ -266,7 +266,7 @@ def test_the_mirror_outlasts_kills_a_flush_and_a_gap(cluster):
 
     def rows():
         with suppress(sqlite3.OperationalError), closing(sqlite3.connect(path)) as db:
-            found = dict(db.execute("SELECT key, value FROM strings"))
+            found = dict(db.execute("SELECT key, value FROM strings, progress WHERE whole"))
             check_eq(sum(int(found.get(key.encode(), 0)) for key in ACCOUNTS), 0, "the sum")
             return found
         return {}
@@ -297,6 +297,11 @@ def test_the_mirror_outlasts_kills_a_flush_and_a_gap(cluster):
             check(b"GONE" in program.stdout.readline(), "the gap is not noticed")
             pass_on(c, b"account:anew", b"1")
             check_equal(c)
+        c.call("CONFIG", "SET", "history-value-bytes", 0)
+        with transfers(cluster), mirroring(cluster, path), closing(sqlite3.connect(path)) as db:
+            c.call("SET", "account:busy", 1)
+            query = "SELECT 1 FROM strings WHERE key = ?", [b"account:busy"]
+            wait_until(lambda: db.execute(*query).fetchall(), TEST_SECONDS, "a commit amid writes")
 
 
 run([test for name, test in list(globals().items()) if name.startswith("test_")])
