@@ -12,7 +12,6 @@
 #define PURPOSE_OPTIONS 1u
 /* Forced plans have all kinds of clients only from such a seed on. */
 #define SPLITS_SEED_SHIFT 5000u
-#define DELTAS_MIN 5u
 #define LONG_LINK_US (200 * MS_US)
 #define NARROW_LINK_BYTES_PER_S (20 * SIM_MBIT)
 
@@ -217,8 +216,6 @@ bool run_has_purpose(const struct run *r)
         return r->world.fault_count[SIM_FAULT_REBUILD] > 0;
     case PLAN_DEALS:
         return r->deals.done > 0;
-    case PLAN_DELTAS:
-        return r->archiver->moments.last >= DELTAS_MIN;
     case PLAN_GATEWAYS:
         return r->orphans.rounds > 0;
     default:

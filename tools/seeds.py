@@ -164,6 +164,24 @@ PLANS = [
         quotas={"runs with backups": {"backups": 20, "kept_out": 20, "aborted": 1, "*": 3}},
     ),
     Plan(
+        "deltas",
+        first(40),
+        sample=1,
+        checked=1,
+        sources=[
+            "src/backup/",
+            "src/gateway/catalog/standby",
+            "src/keyspace/history",
+            "src/shard/standby/",
+            "src/snapshot/",
+            "sim/clients/deltas/",
+        ],
+        quotas={
+            "runs with deltas": {"deltas": 15, "compared": 15, "patches": 10, "*": 1},
+            "runs with replays": {"breaks": 0, "*": 5},
+        },
+    ),
+    Plan(
         "evictions",
         first(60),
         sample=1,

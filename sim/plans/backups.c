@@ -91,7 +91,7 @@ void plan_init_restore(struct plan *plan, const struct plan *old, uint64_t old_u
     *plan = (struct plan){
         .kind = old->kind,
         .nodes = sizes[prng_below(p, COUNT_OF(sizes))],
-        .faults_us = old->kind == PLAN_DELTAS ? 2 * old->faults_us : old->faults_us,
+        .faults_us = old->faults_us,
         .network = old->network,
         .layout = old->layout,
         .env = old->env,
@@ -104,6 +104,10 @@ void plan_init_restore(struct plan *plan, const struct plan *old, uint64_t old_u
     plan->env.wall_offset_ms +=
         plan->is_clock_behind ? -BEHIND_MS : (int64_t)(old_us / MS_US) + LATER_MS;
     plan->faults.gap_us_max = prng_between(p, 500, 2500) * MS_US;
+    if (plan->kind == PLAN_DELTAS) { /* A replay has many more steps than a restore. */
+        plan->faults_us *= 2;
+        plan->faults.gap_us_max = old->faults.gap_us_max;
+    }
     if (plan->nodes == 1) {
         plan->is_hard_start = true;
         keep_faults_of_machine(&plan->faults);

@@ -3,9 +3,10 @@
 #include "sim/run_internal.h"
 
 #define SESSION_S 4u
-#define MOMENTS_MIN 4u
+#define FILES_MIN 3u
 /* The seed's remainders choose neighbours and story, so that any 20 seeds have all pairs. */
 #define NEIGHBOUR_SEEDS 4u
+#define GOING_BACK_SEEDS 3u
 
 static const enum replayer_story stories[] = {
     REPLAYER_UNTIL,
@@ -18,6 +19,10 @@ static const enum replayer_story stories[] = {
 void plan_pick_deltas(struct plan *plan, uint64_t seed, struct prng *p)
 {
     plan_pick_backups(plan, p);
+    /* A cut needs all groups at once, and a chain needs many cuts. The tools add their faults. */
+    plan->faults.gap_us_max += plan->faults.gap_us_max / 2;
+    plan->env.down_us_max /= 2;
+    plan->deals.think_us_max *= 2;
     if (seed % NEIGHBOUR_SEEDS == 0) {
         plan->has_streams = plan->deals.has_listings = plan->workload.has_users = false;
         plan_give_cache(plan);
@@ -60,7 +65,7 @@ static void go_back(struct run *r)
 
 void run_deltas_finish(struct run *r)
 {
-    if (!r->plan.admin.is_on && !r->world.is_failed && prng_chance(&r->prng, 250)) {
+    if (!r->plan.admin.is_on && !r->world.is_failed && r->world.seed % GOING_BACK_SEEDS == 1) {
         go_back(r);
     }
     archiver_add_quietly(r->archiver);
@@ -82,7 +87,7 @@ void run_deltas_note(const struct run *r, bool out_contains[RUN_CONTENT_COUNT])
 {
     const struct archiver *a = r->archiver;
     const struct replayer *p = r->replayer;
-    if (a != NULL && tally_is_contained(&a->churned) && a->moments.last >= MOMENTS_MIN) {
+    if (a != NULL && tally_is_contained(&a->churned) && a->amid_faults >= FILES_MIN) {
         out_contains[RUN_DELTAS] = true;
         out_contains[RUN_DELTAS_COMPARED] = a->moments.compared > 0;
         out_contains[RUN_DELTAS_PATCHES] = a->moments.patches > 0;

@@ -6,18 +6,19 @@
 #include "sim/checkers/znodes/images.h"
 #include "sim/clients/deltas/churn.h"
 
-#define EVERY_MS_MIN 200u
-#define EVERY_MS_MAX 900u
+#define EVERY_MS_MIN 150u
+#define EVERY_MS_MAX 700u
 #define FOREVER_MS 86400000u
 #define PATIENCE_MS 4000u /* amid faults */
 #define GAP_US_MAX (300 * MS_US)
 #define THINK_US_MAX (500 * MS_US)
 #define EXPIRY_US (3 * SECOND_US) /* Nothing that churn lets expire lives longer. */
-#define CALLS 150u
-#define STRUCK_PER_MILLE 800
+#define CALLS 500u
+#define STRUCK_PER_MILLE 600
 #define RELAY_STEPS 8u
 #define RELAY_CUTS 2u /* Later attempts are left in peace. */
-#define MOMENTS_AMID_FAULTS 24u
+#define MOMENTS_AMID_FAULTS 12u
+#define MOMENTS_MIN 5u
 #define QUIET_CHURNS 2u
 
 /* ---- judging --------------------------------------------------------------------------------- */
@@ -31,7 +32,7 @@ static void on_sent(struct tool *t, const struct bytes *args, size_t arg_count)
     if (bytes_equal_text(args[1], "CUT")) {
         a->last_cut.start = backups_note_start(a->backups);
         a->last_cut.zxid = a->znodes->zxid;
-        if (prng_chance(&t->prng, 50)) {
+        if (prng_chance(&t->prng, 30)) {
             tool_strike(t);
         }
     } else if (arg_count >= 4 && bytes_equal_text(args[2], "BEGIN") && a->cuts++ < RELAY_CUTS) {
@@ -67,7 +68,7 @@ static struct archiver *archiver_of(struct backup_directory *d)
 static enum status pass(struct archiver *a, struct error *error)
 {
     if (a->tool.faults->is_on &&
-        (a->moments.last > MOMENTS_AMID_FAULTS || prng_chance(&a->tool.prng, 20))) {
+        (a->moments.last > 2 * MOMENTS_AMID_FAULTS || prng_chance(&a->tool.prng, 20))) {
         tool_kill(&a->tool);
     }
     return tool_is_dead(&a->tool) ? error_set(error, STATUS_IO, "the tool is killed") : STATUS_OK;
@@ -128,6 +129,7 @@ static enum status commit_file(struct backup_directory *d,
     }
     bool is_known = omap_get(&a->writings, bytes_of(&sink, sizeof(void *)), &item);
     enum status s = a->directory->commit(a->directory, sink, error);
+    a->amid_faults += a->tool.faults->is_on;
     ensure(is_known && s == STATUS_OK);
     struct archiver_cut cut;
     memcpy(&cut, item.value->data, sizeof cut);
@@ -252,7 +254,7 @@ static void run(void *ctx)
         }
     }
     end_process(a);
-    while (!step(a) && !tool_must_end(t)) {
+    while ((!step(a) || a->moments.last < MOMENTS_MIN) && !tool_must_end(t)) {
     }
     end_process(a);
     a->has_recovered = true;

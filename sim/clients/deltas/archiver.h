@@ -23,7 +23,8 @@ struct archiver {
     const struct zk_history *znodes;
     struct tally churned;
     unsigned kills;
-    bool may_break; /* There is an excuse for a full backup in place of a delta. */
+    unsigned amid_faults; /* files that were written before healing */
+    bool may_break;       /* There is an excuse for a full backup in place of a delta. */
     /* private */
     struct tool tool;
     struct tool churner;

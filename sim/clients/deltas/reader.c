@@ -10,6 +10,7 @@
 #define READS_MAX 4u
 #define TICK_US_MAX (10 * MS_US)
 #define TICKS_MAX 80u
+#define HURRIED_READS_MAX 60u
 #define SKEW_MS 5000u
 #define COMMAND_BYTES 128u
 #define SCRIPT "local r = {} for i, k in ipairs(KEYS) do r[i] = redis.call('DUMP', k) end return r"
@@ -27,6 +28,7 @@ struct batch {
     enum form form;
     uint8_t database; /* LIMIT_DATABASES until the first key is picked */
     unsigned count;
+    unsigned base; /* Its keys differ between this moment and the next. */
     struct bytes keys[READS_MAX];
     struct buf reads[READS_MAX];
     struct bytes replies[READS_MAX];
@@ -40,7 +42,7 @@ static struct bytes pick_key(struct batch *b)
 {
     const struct replayer *r = b->replayer;
     const struct moments *m = &r->old->moments;
-    unsigned now = MAX(r->reached, r->first);
+    unsigned now = b->base;
     const struct omap *sides[] = {&m->at[now].image.objects,
                                   &m->at[MIN(now + 1, m->last)].image.objects};
     bool takes_any = now == m->last || prng_chance(b->prng, 100);
@@ -59,8 +61,8 @@ static struct bytes pick_key(struct batch *b)
             }
         }
     }
-    b->database = seen > 0 ? name.data[0] : b->database % LIMIT_DATABASES;
-    return seen > 0 ? bytes_from(name, 1) : bytes_of_text("none");
+    b->database = name.size > 0 ? name.data[0] : b->database % LIMIT_DATABASES;
+    return name.size > 0 ? bytes_from(name, 1) : bytes_of_text("none");
 }
 
 static void put_keys(const struct bytes *keys, unsigned count, struct buf *out)
@@ -72,13 +74,19 @@ static void put_keys(const struct bytes *keys, unsigned count, struct buf *out)
 
 static void pick_reads(struct batch *b)
 {
+    const struct replayer *r = b->replayer;
+    /* Only the keys of the last delta can show that a read has gone back. */
+    b->base = r->reached - (r->reached > 0 && prng_chance(b->prng, 500) ? 1 : 0);
+    b->base = MAX(r->is_committing ? r->reached_before : b->base, r->first);
     for (unsigned i = 0; i < READS_MAX; i++) {
         b->keys[i] = pick_key(b);
     }
-    b->form = (enum form)prng_below(b->prng, FORM_COUNT);
+    /* A transaction waits for the end of the delta, and its reader then sees nothing of it. */
+    bool is_quick = r->is_committing && prng_chance(b->prng, 800);
+    b->form = is_quick ? FORM_PIPELINE : (enum form)prng_below(b->prng, FORM_COUNT);
     b->count = (unsigned)prng_between(b->prng, 1, READS_MAX);
     for (unsigned i = 0; i < b->count; i++) {
-        bool is_dump = b->form == FORM_SCRIPT || prng_chance(b->prng, 600);
+        bool is_dump = is_quick || b->form == FORM_SCRIPT || prng_chance(b->prng, 400);
         const char *of_all = prng_chance(b->prng, 700) ? "MGET" : "EXISTS";
         b->reads[i] = buf_empty(BUF_UNBOUNDED);
         resp_write_array(&b->reads[i], is_dump ? 2 : 1 + READS_MAX);
@@ -213,16 +221,24 @@ static void try_write(struct replayer *r, struct tool *t)
     }
 }
 
+/* A commit that faults hold up is not worth reads without end. */
+static void think(struct replayer *r, struct tool *t)
+{
+    for (uint64_t ticks = prng_between(&t->prng, 1, TICKS_MAX); ticks > 0; ticks--) {
+        if (r->is_committing && r->hurried_reads++ < HURRIED_READS_MAX) {
+            return;
+        }
+        tool_sleep(t, world_paced(t->world, prng_between(&t->prng, 1, TICK_US_MAX)));
+    }
+}
+
 void standby_reader_run(void *ctx)
 {
     struct standby_reader *reader = ctx;
     struct replayer *r = reader->replayer;
     struct tool *t = &reader->tool;
     while (!r->is_open && !tool_must_end(t)) {
-        uint64_t ticks = prng_below(&t->prng, TICKS_MAX);
-        do {
-            tool_sleep(t, world_paced(t->world, prng_between(&t->prng, 1, TICK_US_MAX)));
-        } while (ticks-- > 0 && !r->is_committing);
+        think(r, t);
         if (prng_chance(&t->prng, 200)) {
             tool_hang_up(t);
         }

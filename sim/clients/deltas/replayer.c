@@ -11,11 +11,11 @@
 #define LATE_MS 60000u
 #define PATIENCE_MS 4000u
 #define LOCK_DELAY_MS_MAX 500u
-#define CALLS 120u
+#define CALLS 250u
 #define PROMOTION_CALLS 30u
 #define LOSS_CALLS 12u
 #define STRUCK_PER_MILLE 750
-#define DELTAS_MAX 7u
+#define DELTAS_MAX 6u
 
 uint64_t replayer_late_ms(const struct replayer *r)
 {
@@ -37,6 +37,8 @@ static void on_follower_sent(struct tool *t, const struct bytes *args, size_t ar
 {
     struct replayer *r = container_of(t, struct replayer, follower);
     r->is_committing = is_command(args, arg_count, "STANDBY", "COMMIT");
+    r->reached_before = r->reached;
+    r->hurried_reads = 0;
     if (r->is_doomed && r->calls_until_loss == 0 &&
         is_command(args, arg_count, "STANDBY", "BEGIN")) {
         r->calls_until_loss = prng_between(&t->prng, 1, LOSS_CALLS);

@@ -43,6 +43,8 @@ struct replayer {
     uint64_t calls_until_loss;
     bool is_doomed; /* Tool and directory get lost in the next delta. */
     bool is_committing;
+    unsigned reached_before; /* when that commit was sent */
+    unsigned hurried_reads;  /* since then */
     bool has_limit;
     bool may_be_open;
     bool is_open;
