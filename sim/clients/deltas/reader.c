@@ -11,6 +11,7 @@
 #define TICK_US_MAX (10 * MS_US)
 #define TICKS_MAX 80u
 #define HURRIED_READS_MAX 60u
+#define STRIKES_PER_MILLE 15
 #define SKEW_MS 5000u
 #define COMMAND_BYTES 128u
 #define SCRIPT "local r = {} for i, k in ipairs(KEYS) do r[i] = redis.call('DUMP', k) end return r"
@@ -226,6 +227,9 @@ static void think(struct replayer *r, struct tool *t)
 {
     for (uint64_t ticks = prng_between(&t->prng, 1, TICKS_MAX); ticks > 0; ticks--) {
         if (r->is_committing && r->hurried_reads++ < HURRIED_READS_MAX) {
+            if (prng_chance(&t->prng, STRIKES_PER_MILLE)) { /* This reaches its later stages. */
+                tool_strike(t);
+            }
             return;
         }
         tool_sleep(t, world_paced(t->world, prng_between(&t->prng, 1, TICK_US_MAX)));
