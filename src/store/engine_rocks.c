@@ -338,12 +338,43 @@ static enum status reader_take(struct range_reader *r,
     return status == STATUS_NOT_FOUND ? STATUS_OK : status;
 }
 
+static bool is_of_one_key(const struct store_scan *scan)
+{
+    size_t size = scan->from.size;
+    return scan->snapshot != NULL && scan->heads_max == 0 && scan->hidden.size == 0 &&
+           scan->to.size == size + 1 && scan->to.data[size] == 0 &&
+           bytes_equal(bytes_of(scan->to.data, size), scan->from);
+}
+
+/*
+ * A seek unpacks a block of each sorted run, so a delta would cost more with more data. A lookup
+ * ends at the newest run that has the key. It fills the cache, as the next key may share its block.
+ */
+static enum status read_one_key(struct engine_rocks *e,
+                                const struct store_scan *scan,
+                                struct omap *out_rows)
+{
+    struct blob *value = NULL;
+    rocksdb_readoptions_t *options = range_options(snapshot_of(scan->snapshot), scan);
+    rocksdb_readoptions_set_fill_cache(options, 1);
+    enum status status = get(e, options, scan->from, &value);
+    rocksdb_readoptions_destroy(options);
+    if (status == STATUS_OK) {
+        omap_put(out_rows, scan->from, value);
+    }
+    return status == STATUS_NOT_FOUND ? STATUS_OK : status;
+}
+
 static enum status rocks_read_range(struct store_engine *base,
                                     const struct store_scan *scan,
                                     struct omap *out_rows,
                                     bool *out_is_end)
 {
     struct engine_rocks *e = rocks_of(base);
+    if (is_of_one_key(scan)) {
+        *out_is_end = true;
+        return read_one_key(e, scan, out_rows);
+    }
     const rocksdb_snapshot_t *now = scan->snapshot == NULL ? rocksdb_create_snapshot(e->db) : NULL;
     enum status status = STATUS_OK;
     count_nothing();
