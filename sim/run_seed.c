@@ -492,6 +492,29 @@ static void note_splits(const struct run *r, bool out_contains[RUN_CONTENT_COUNT
     memcpy(&out_contains[RUN_SPLIT_CRASHED], s->has_hit, sizeof s->has_hit);
 }
 
+static void note_all(const struct run *r, bool *out_contains)
+{
+    note_contents(r, out_contains);
+    note_changes(r, out_contains);
+    note_spreading(r, out_contains);
+    note_locks(r, out_contains);
+    note_clocks(r, out_contains);
+    note_layout(r, out_contains);
+    note_users(r, out_contains);
+    note_subscribers(r, out_contains);
+    note_streams(r, out_contains);
+    out_contains[RUN_EARLY] = tally_is_contained(r->watch.early);
+    out_contains[RUN_BACKUPS] = r->backups.has_survived;
+    out_contains[RUN_BACKUPS_ACROSS] = r->backups.has_crossed;
+    run_deltas_note(r, out_contains);
+    note_evictions(r, out_contains);
+    note_feed(r, out_contains);
+    note_znodes(r, out_contains);
+    note_copies(r, out_contains);
+    note_combinations(r, out_contains);
+    note_splits(r, out_contains);
+}
+
 static struct run_result run_result(const struct run *r)
 {
     struct run_result result = {
@@ -540,25 +563,7 @@ static struct run_result run_result(const struct run *r)
         result.boots += r->nodes[i].boot_count;
     }
     memcpy(result.contains, r->contains, sizeof result.contains);
-    note_contents(r, result.contains);
-    note_changes(r, result.contains);
-    note_spreading(r, result.contains);
-    note_locks(r, result.contains);
-    note_clocks(r, result.contains);
-    note_layout(r, result.contains);
-    note_users(r, result.contains);
-    note_subscribers(r, result.contains);
-    note_streams(r, result.contains);
-    result.contains[RUN_EARLY] = tally_is_contained(r->watch.early);
-    result.contains[RUN_BACKUPS] = r->backups.has_survived;
-    result.contains[RUN_BACKUPS_ACROSS] = r->backups.has_crossed;
-    run_deltas_note(r, result.contains);
-    note_evictions(r, result.contains);
-    note_feed(r, result.contains);
-    note_znodes(r, result.contains);
-    note_copies(r, result.contains);
-    note_combinations(r, result.contains);
-    note_splits(r, result.contains);
+    note_all(r, result.contains);
     memcpy(result.step_count, r->steps.count, sizeof result.step_count);
     memcpy(result.failure, r->world.failure, sizeof result.failure);
     memcpy(result.death_count, r->deaths.count, sizeof result.death_count);
