@@ -267,7 +267,7 @@ static void write_again(struct testbed_client *c)
 
 TEST(whole_positions_keep_coming_amid_writes_70_ms_apart)
 {
-    for (uint32_t groups = 1; groups <= 16; groups *= 16) {
+    for (uint32_t groups = 1; groups <= sample_or_all(1, 16); groups *= 16) {
         struct scene s;
         struct testbed_client writers[WRITERS];
         set_scene(&s, 3, groups);

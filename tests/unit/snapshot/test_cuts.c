@@ -183,7 +183,8 @@ TEST(a_selection_gives_only_its_keys_and_pages)
         CHECK_TEXT(pull(r), "b;c;w;z;c=;v;w;x;y;z;a=last;");
     }
     /* A client may send any position, and must not make the node give the backup up. */
-    for (uint8_t at[4] = {0}; at[0] <= keys.size + 1; at[0]++) {
+    uint8_t at[4] = {0};
+    for (; at[0] <= keys.size + 1; at[0]++) {
         r.at = (struct cut_position){{at, sizeof at}, UINT32_MAX, .has_key = true};
         (void)pull(r);
     }
