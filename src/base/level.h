@@ -111,7 +111,13 @@ enum level {
     /* Groups may keep a history of their changes, for the change feed, deltas and standbys. */
     LEVEL_HISTORY = 24,
     LEVEL_BUDGETS = 24, /* An entry may limit the memory that each of its commands takes. */
-    LEVEL_NEWEST = LEVEL_HISTORY,
+    /* A cluster can be demoted to the standby of its own standby. */
+    LEVEL_SWITCHOVER = 25,
+    LEVEL_CHECKED_LOADS = 25,  /* A cluster stays closed from a flush to the load that follows. */
+    LEVEL_STANDBY_READS = 25,  /* A standby serves its earlier moment while it applies a delta. */
+    LEVEL_SHARED_HISTORY = 25, /* A busy group may use the history-size that others leave. */
+    LEVEL_KEY_CHECKS = 25,     /* Health reports say whether a node's key would still open it. */
+    LEVEL_NEWEST = LEVEL_SWITCHOVER,
 };
 
 #endif
