@@ -14,6 +14,7 @@ backup_lib = static_library(
         'manifest.c',
         'merge.c',
         'ports.c',
+        'promotion.c',
         'reader.c',
         'replay.c',
         'replay_standby.c',

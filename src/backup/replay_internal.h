@@ -1,4 +1,4 @@
-/* What replay.c and replay_standby.c share. */
+/* What the files of a replay share. */
 #ifndef BACKUP_REPLAY_INTERNAL_H
 #define BACKUP_REPLAY_INTERNAL_H
 
@@ -63,6 +63,11 @@ static inline const struct loading_order *order_of(const struct replay *r)
     return &r->restore.survey.decided.order;
 }
 
+static inline uint64_t now_ms(const struct replay *r)
+{
+    return r->restore.link->now_ms(r->restore.link);
+}
+
 static inline enum status refuse(struct replay *r, enum status s, const char *text)
 {
     return error_set(&r->restore.link->error, s, "%s", text);
@@ -113,5 +118,11 @@ MUST_CHECK enum status replay_take_steps(struct replay *r,
                                          enum status (*step)(struct restore *restore));
 MUST_CHECK enum status replay_note_end(struct replay *r, enum status s);
 MUST_CHECK enum status replay_flush(struct replay *r);
+
+/* replay_standby.c */
+/* Takes a step towards the directory's last moment. Returns NOT_FOUND there. */
+MUST_CHECK enum status replay_advance(struct replay *r);
+/* Says what a failure means for the operator of a standby. */
+MUST_CHECK enum status replay_explain(struct replay *r, enum status s);
 
 #endif
