@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -31,7 +32,8 @@
 
 struct env_file {
     int fd;
-    bool is_direct;   /* O_DIRECT is set now. */
+    bool is_direct;        /* O_DIRECT is set now. */
+    atomic_bool is_synced; /* The last write has been reported as durable. */
     uint8_t *staging; /* holds the blocks of a direct write; NULL if the file has no such writes */
     uint64_t
         staged_end; /* The first of them equals the file's block that has this offset, up to it. */
@@ -407,6 +409,7 @@ enum status uv_disk_write(struct env *env,
                           uint64_t offset,
                           struct bytes bytes)
 {
+    file->is_synced = false;
     bool may_bypass = file->staging != NULL && bytes.size > 0;
     int error = may_bypass ? write_direct(env, file, offset, bytes) : EINVAL;
     if (error == EINVAL) {
@@ -422,14 +425,22 @@ enum status uv_disk_sync(struct env *env, struct env_file *file)
     if (fdatasync(file->fd) != 0) {
         return failed_call("fdatasync", file->path, errno);
     }
+    file->is_synced = true;
     return STATUS_OK;
 }
 
-/* The result of close is ignored, because only file_sync says whether data is durable. */
+/*
+ * Some mounts ignore a sync, and report the loss of the data only here. The caller has been told
+ * that the file is durable, and would go on to put it in the place of DIR/node, for example.
+ */
 void uv_disk_close(struct env *env, struct env_file *file)
 {
-    (void)env;
-    (void)close(file->fd);
+    if (close(file->fd) != 0 && file->is_synced) {
+        env_halt(env,
+                 "%s: closing it has failed after a sync: %s",
+                 file->path,
+                 uv_errno_text(errno));
+    }
     mem_free(file->staging);
     mem_free(file);
 }

@@ -1,4 +1,5 @@
 /* The entry point. It dispatches the verbs, and for `server` runs one node on the real env. */
+#include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -379,14 +380,8 @@ static bool is_one_of(const char *word, const char *a, const char *b, const char
     return strcmp(word, a) == 0 || strcmp(word, b) == 0 || strcmp(word, c) == 0;
 }
 
-int main(int argc, char **argv)
+static int run_verb(const char *verb, int arg_count, char **args)
 {
-    core_dumps_restrict();
-    process_heed_signals();
-    bundle_isolate(argc > 0 ? argv[0] : "");
-    const char *verb = argc > 1 ? argv[1] : "";
-    char **args = argv + (argc > 1 ? 2 : 1);
-    int arg_count = argc > 1 ? argc - 2 : 0;
     if (manual_is_wanted(verb, arg_count, args)) {
         return print_help(verb);
     }
@@ -408,4 +403,34 @@ int main(int argc, char **argv)
         }
     }
     return query_run(&line);
+}
+
+/* A file that got the number of a closed stream would also get the messages for that stream. */
+static void occupy_closed_streams(void)
+{
+    for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++) {
+        if (fcntl(fd, F_GETFD) < 0) {
+            (void)open("/dev/null", O_PATH | O_CLOEXEC);
+        }
+    }
+}
+
+int main(int argc, char **argv)
+{
+    occupy_closed_streams();
+    core_dumps_restrict();
+    process_heed_signals();
+    bundle_isolate(argc > 0 ? argv[0] : "");
+    const char *verb = argc > 1 ? argv[1] : "";
+    int skipped = MIN(argc, 2);
+    int exit_status = run_verb(verb, argc - skipped, argv + skipped);
+    /* The status of these three tells of nodes or of a command, whoever reads their output. */
+    if (exit_status != EXIT_SUCCESS || is_one_of(verb, "server", "local", "lock")) {
+        return exit_status;
+    }
+    if (fflush(stdout) != 0 || ferror(stdout) != 0 || close(STDOUT_FILENO) != 0) {
+        usage_error("the work is done, but standard output has not taken all that was printed");
+        return EXIT_FAILURE;
+    }
+    return EXIT_SUCCESS;
 }

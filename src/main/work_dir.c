@@ -143,8 +143,12 @@ enum status work_dir_mirror(const struct work_dir *w,
         return errno == ENOENT ? STATUS_OK : cannot_read(named, error);
     }
     enum status s = STATUS_OK;
-    for (const struct dirent *e; s == STATUS_OK && (e = readdir(dir)) != NULL;) {
+    errno = 0;
+    for (const struct dirent *e; s == STATUS_OK && (e = readdir(dir)) != NULL; errno = 0) {
         s = mirror_file(store, e->d_name, out_path, error);
+    }
+    if (errno != 0) {
+        s = cannot_read(named, error);
     }
     (void)closedir(dir);
     return s;

@@ -106,7 +106,6 @@ static enum status attempt(struct job *j, struct error *error)
     struct backup_writer *writer = output_create_writer(j->output, j->key.secret);
     enum status s = backup_take(&j->link.port, writer, &take);
     s = s == STATUS_OK ? output_commit(j->output, error) : s;
-    s = s == STATUS_OK ? output_await_reader(j->output, error) : s;
     progress_end();
     if (s == STATUS_OK) {
         report(j, writer);

@@ -12,6 +12,7 @@
 
 #include "base/mem.h"
 #include "tls/issue.h"
+#include "verbs/files/descriptor.h"
 #include "verbs/files/tls_files.h"
 #include "verbs/usage.h"
 #include "verbs/verbs.h"
@@ -293,11 +294,10 @@ static enum status write_file(struct cert *c, const char *path, const struct buf
     if (fd < 0) {
         return error_set(&c->error, STATUS_IO, "%s: %s", path, strerror(errno));
     }
-    errno = ENOSPC; /* A short write sets none. */
-    bool is_written = write(fd, text->data, text->size) == (ssize_t)text->size && fsync(fd) == 0;
+    bool is_written = descriptor_write(fd, DESCRIPTOR_NEXT, buf_bytes(text)) && descriptor_sync(fd);
+    is_written = close(fd) == 0 && is_written && descriptor_sync_name(path);
     enum status s =
         is_written ? STATUS_OK : error_set(&c->error, STATUS_IO, "%s: %s", path, strerror(errno));
-    (void)close(fd);
     if (!is_written) {
         (void)unlink(path);
     }
@@ -341,7 +341,8 @@ static enum status replace_file(struct cert *c, const char *given, const struct 
     }
     bool is_public = (old.st_mode & S_IROTH) != 0;
     if ((lchown(next, old.st_uid, old.st_gid) != 0 && !is_public) ||
-        chmod(next, old.st_mode & MODE_BITS) != 0 || rename(next, path) != 0) {
+        chmod(next, old.st_mode & MODE_BITS) != 0 || rename(next, path) != 0 ||
+        !descriptor_sync_name(path)) {
         s = error_set(&c->error, STATUS_IO, "%s: %s", path, strerror(errno));
         (void)unlink(next);
     }
@@ -403,7 +404,7 @@ static enum status run(struct cert *c)
     for (uint32_t i = 0; i < o->clients.count && s == STATUS_OK; i++) {
         s = add_holder(c, TLS_HOLDER_CLIENT, o->clients.text[i]);
     }
-    if (s == STATUS_OK && mkdir(o->dir, DIR_MODE) != 0 && errno != EEXIST) {
+    if (s == STATUS_OK && !descriptor_make_directory(o->dir, DIR_MODE)) {
         s = error_set(&c->error, STATUS_IO, "%s: %s", o->dir, strerror(errno));
     }
     s = s == STATUS_OK ? write_ledger(c, &c->superseded) : s;

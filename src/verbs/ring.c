@@ -1,6 +1,5 @@
 #include "verbs/ring.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,6 +10,7 @@
 #include "placement/planner.h"
 #include "placement/splits.h"
 #include "protocol/resp_writer.h"
+#include "verbs/files/output.h"
 #include "verbs/net/ask.h"
 #include "verbs/query.h"
 #include "verbs/show.h"
@@ -235,16 +235,20 @@ static enum status forecast(struct ring *r)
 
 static enum status draw(struct ring *r)
 {
+    struct error *error = &r->asker.error;
+    struct output *file = NULL;
+    enum status s = output_open(r->options.svg, &file, error);
+    if (s != STATUS_OK) {
+        return s;
+    }
     struct buf svg = buf_empty(BUF_UNBOUNDED);
     ring_draw(&r->view, &svg);
-    FILE *file = fopen(r->options.svg, "we");
-    bool is_written = file != NULL && fwrite(svg.data, 1, svg.size, file) == svg.size;
-    is_written = file != NULL && fclose(file) == 0 && is_written;
-    int why = errno;
+    output_share(file);
+    s = output_sink(file)->write(output_sink(file), buf_bytes(&svg), error);
+    s = s == STATUS_OK ? output_commit(file, error) : s;
+    output_close(file);
     buf_deinit(&svg);
-    return is_written
-               ? STATUS_OK
-               : error_set(&r->asker.error, STATUS_IO, "%s: %s", r->options.svg, strerror(why));
+    return s;
 }
 
 static enum status print(struct ring *r)

@@ -1,7 +1,12 @@
 #include "verbs/files/descriptor.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <limits.h>
 #include <poll.h>
+#include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 /* The process at the other end of a pipe may have made it non-blocking. */
@@ -45,4 +50,47 @@ bool descriptor_write(int fd, off_t offset, struct bytes bytes)
         }
     }
     return true;
+}
+
+bool descriptor_sync(int fd)
+{
+    return fsync(fd) == 0 || errno == EINVAL;
+}
+
+bool descriptor_sync_name(const char *path)
+{
+    char copy[PATH_MAX];
+    (void)snprintf(copy, sizeof copy, "%s", path);
+    int parent = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (parent < 0) {
+        return errno == EACCES; /* A directory may take new names without showing its others. */
+    }
+    bool is_synced = descriptor_sync(parent);
+    return close(parent) == 0 && is_synced;
+}
+
+bool descriptor_make_directory(const char *path, mode_t mode)
+{
+    return mkdir(path, mode) == 0 ? descriptor_sync_name(path) : errno == EEXIST;
+}
+
+enum status descriptor_failure(void)
+{
+    switch (errno) {
+    case ENOSPC:
+    case EDQUOT:
+        return STATUS_NO_SPACE;
+    case EACCES:
+    case EFBIG:
+    case ENOENT:
+    case ENOSYS:
+    case ENOTDIR:
+    case EOPNOTSUPP:
+    case EPERM:
+    case EROFS:
+    case EXDEV:
+        return STATUS_UNSUPPORTED;
+    default:
+        return STATUS_IO;
+    }
 }

@@ -48,8 +48,7 @@ struct output {
 
 static enum status fail(const struct output *o, struct error *error)
 {
-    enum status s = errno == ENOSPC || errno == EDQUOT ? STATUS_NO_SPACE : STATUS_IO;
-    return error_set(error, s, "cannot write %s: %s", o->name, strerror(errno));
+    return error_set(error, descriptor_failure(), "cannot write %s: %s", o->name, strerror(errno));
 }
 
 static void draw(void *out, size_t size)
@@ -199,33 +198,14 @@ bool output_replaces(const struct output *o, const char *path)
     return (S_ISREG(st.st_mode) || S_ISBLK(st.st_mode)) && is_same_file(&st, &o->earlier);
 }
 
-/* Pipes, most devices and the directories of some file systems have nothing to sync. */
-static bool sync_if_possible(int fd)
+void output_share(struct output *o)
 {
-    return fsync(fd) == 0 || errno == EINVAL;
-}
-
-enum status output_commit(struct output *o, struct error *error)
-{
-    if (!sync_if_possible(o->fd)) {
-        return fail(o, error);
+    mode_t mask = umask(0);
+    (void)umask(mask);
+    mode_t mode = S_ISREG(o->earlier.st_mode) ? o->earlier.st_mode : ~mask;
+    if (!output_is_direct(o)) {
+        (void)fchmod(o->fd, mode & DEFFILEMODE); /* Some file systems have no modes. */
     }
-    if (o->directory < 0) {
-        return STATUS_OK;
-    }
-    if (!o->has_hidden_name) {
-        char own[sizeof OWN_DESCRIPTORS "/-2147483648"];
-        (void)snprintf(own, sizeof own, OWN_DESCRIPTORS "/%d", o->fd);
-        if (linkat(AT_FDCWD, own, o->directory, o->hidden_name, AT_SYMLINK_FOLLOW) != 0) {
-            return fail(o, error);
-        }
-        o->has_hidden_name = true;
-    }
-    if (renameat(o->directory, o->hidden_name, o->directory, o->final_name) != 0) {
-        return fail(o, error);
-    }
-    o->has_hidden_name = false;
-    return sync_if_possible(o->directory) ? STATUS_OK : fail(o, error);
 }
 
 static bool is_reader_gone(const struct output *o, int patience_ms)
@@ -241,18 +221,56 @@ static bool has_unread(const struct output *o)
            bytes > 0;
 }
 
-enum status output_await_reader(struct output *o, struct error *error)
+/* A write to a pipe succeeds even if nobody will ever read it. */
+static bool await_reader(const struct output *o)
 {
     if (!S_ISFIFO(o->earlier.st_mode) && !S_ISSOCK(o->earlier.st_mode)) {
-        return STATUS_OK;
+        return true;
     }
     while (has_unread(o) && !is_reader_gone(o, PIPE_POLL_MS)) {
     }
-    if (is_reader_gone(o, PIPE_GRACE_MS)) {
-        errno = EPIPE;
+    bool is_gone = is_reader_gone(o, PIPE_GRACE_MS);
+    errno = EPIPE;
+    return !is_gone;
+}
+
+static bool give_hidden_name(struct output *o)
+{
+    char own[sizeof OWN_DESCRIPTORS "/-2147483648"];
+    (void)snprintf(own, sizeof own, OWN_DESCRIPTORS "/%d", o->fd);
+    o->has_hidden_name =
+        o->has_hidden_name ||
+        linkat(AT_FDCWD, own, o->directory, o->hidden_name, AT_SYMLINK_FOLLOW) == 0;
+    return o->has_hidden_name;
+}
+
+/* A mounted bucket ignores the sync, uploads now, and reports a failure only here (FILE-4). */
+static bool close_file(struct output *o)
+{
+    int fd = o->fd;
+    o->fd = -1;
+    return close(fd) == 0;
+}
+
+enum status output_commit(struct output *o, struct error *error)
+{
+    if (output_is_direct(o)) {
+        return descriptor_sync(o->fd) && await_reader(o) && close_file(o) ? STATUS_OK
+                                                                          : fail(o, error);
+    }
+    if (!descriptor_sync(o->fd) || !give_hidden_name(o) || !close_file(o)) {
         return fail(o, error);
     }
-    return STATUS_OK;
+    if (renameat(o->directory, o->hidden_name, o->directory, o->final_name) != 0) {
+        enum status s = fail(o, error);
+        return s == STATUS_UNSUPPORTED ? error_advise(error,
+                                                      s,
+                                                      "files cannot be renamed there, so write to "
+                                                      "a local disk, and copy from that")
+                                       : s;
+    }
+    o->has_hidden_name = false;
+    return descriptor_sync(o->directory) ? STATUS_OK : fail(o, error);
 }
 
 void output_close(struct output *o)

@@ -1,7 +1,7 @@
 /*
- * The file that a verb writes. It has mode 0600, and gets its name only when it is whole and
- * synced. Until then an earlier file of that name is untouched. "-" is standard output. That, a
- * FIFO and a device are written directly, and a terminal is refused.
+ * The file that a verb writes. It has mode 0600, and gets its name only when it is whole,
+ * synced and closed. Until then an earlier file of that name is untouched. "-" is standard output.
+ * That, a FIFO and a device are written directly, and a terminal is refused.
  */
 #ifndef VERBS_FILES_OUTPUT_H
 #define VERBS_FILES_OUTPUT_H
@@ -26,12 +26,13 @@ uint64_t output_size(const struct output *o);
 /* Returns true if the output would take the place of this file, such as one of the verb's inputs.
  */
 bool output_replaces(const struct output *o, const char *path);
-MUST_CHECK enum status output_commit(struct output *o, struct error *error);
+/* Gives a file without secrets the mode of the one that it replaces, or else the usual one. */
+void output_share(struct output *o);
 /*
- * A write to a pipe succeeds even if nobody will ever read it. This waits until all is read, and
- * fails if the reader leaves before it has seen the end. Other outputs succeed at once.
+ * Ends the writing. For a pipe it waits until all is read, and fails if the reader leaves before it
+ * has seen the end. Failures are those of descriptor_failure.
  */
-MUST_CHECK enum status output_await_reader(struct output *o, struct error *error);
+MUST_CHECK enum status output_commit(struct output *o, struct error *error);
 /* Discards the file unless it has been committed. The output may be NULL. */
 void output_close(struct output *o);
 
