@@ -49,6 +49,10 @@ enum status options_parse_backup(struct command_line *line, struct options_backu
     if (s != STATUS_OK) {
         return s;
     }
+    o->has_keep_free = has_value(&p, "--keep-free");
+    if (o->has_keep_free && !o->follows) {
+        return options_refuse(&line->error, "--keep-free needs --follow");
+    }
     if (o->follows) {
         return settle_follow(o, &line->error);
     }

@@ -23,9 +23,11 @@ struct options_backup {
     const char *key_file;
     const char *keep;
     uint64_t keep_ms; /* It may be too long for an OPTION_DURATION. */
+    uint64_t keep_free;
     uint32_t every_ms;
     uint32_t full_every_ms;
     bool follows;
+    bool has_keep_free;
     bool may_be_partial;
     bool verifies;
 };

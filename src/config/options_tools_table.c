@@ -143,6 +143,10 @@ const struct option options_backup_table[] = {
      .help = "with --follow: the time between two full backups"},
     {"--keep", "TIME", OPTION_TEXT, offsetof(struct options_backup, keep), .fallback = "14d",
      .help = "with --follow: remove the files that no moment of this last period needs"},
+    {"--keep-free", "SIZE", OPTION_BYTES, offsetof(struct options_backup, keep_free),
+     .may_be_zero = true,
+     .help = "with --follow: the space to leave free on the directory's disk; 0 suits a disk\n"
+             "without a node. Default: 2.5 times the reserve of a node there."},
     CONNECT_OPTIONS(options_backup),
     {.name = NULL},
 };

@@ -15,6 +15,7 @@
 #include "verbs/files/output.h"
 #include "verbs/files/temporary.h"
 #include "verbs/net/link.h"
+#include "verbs/node_disks.h"
 #include "verbs/progress.h"
 #include "verbs/usage.h"
 #include "verbs/verbs.h"
@@ -33,6 +34,8 @@ struct job {
     /* The rest is for --follow. */
     struct error trouble; /* that was shown last, unless all is well again */
     bool has_written;
+    bool knows_disks;
+    bool is_directory_unfit;
 };
 
 /* The whole base is checked, because a backup that builds on a damaged one is worthless. */
@@ -93,6 +96,14 @@ static void report(const struct job *j, const struct backup_writer *writer)
                   progress_size(output_size(j->output)).text,
                   j->key.secret.size > 0 ? ", encrypted" : "");
     verify_print_gaps(stderr, m);
+}
+
+static void warn_if_plain(const struct job *j, struct node_disks disks)
+{
+    if (disks.is_encrypted && j->key.secret.size == 0) {
+        usage_warn("the cluster's disks are encrypted, but without --key-file its backups are "
+                   "plain, and not encrypted");
+    }
 }
 
 static enum status attempt(struct job *j, struct error *error)
@@ -157,6 +168,9 @@ static enum status run(struct job *j, struct error *error)
     temporary_close(&j->versions);
     output_close(j->output);
     progress_end();
+    if (s == STATUS_OK && j->key.secret.size == 0) {
+        warn_if_plain(j, node_disks_ask(j->link.asker, 0));
+    }
     return s;
 }
 
@@ -222,7 +236,24 @@ static bool wants_full(void *owner)
     return true;
 }
 
-/* Once it has begun, it ends only for a refused login: a new process reads the password again. */
+static enum status step(struct job *j, struct backup_follower *f, struct backup_directory *d)
+{
+    if (!j->knows_disks) {
+        struct node_disks disks = node_disks_ask(j->link.asker, directory_disk_bytes(d));
+        j->knows_disks = disks.is_known;
+        warn_if_plain(j, disks);
+        directory_keep_free(d, j->options.has_keep_free ? j->options.keep_free : disks.free_bytes);
+    }
+    return backup_follower_step(f);
+}
+
+/* A new process reads the password again, makes its directory anew, and may be of a newer build. */
+static bool is_final(const struct job *j, enum status s)
+{
+    return s == STATUS_UNSUPPORTED || (s == STATUS_MALFORMED && !j->has_written) ||
+           (s == STATUS_INVALID && (!j->has_written || j->link.is_refused));
+}
+
 static enum status follow(struct job *j, struct error *error)
 {
     struct backup_follow_options options = {.secret = j->key.secret,
@@ -240,11 +271,11 @@ static enum status follow(struct job *j, struct error *error)
     enum status s =
         directory_open(j->options.files.path[0], DIRECTORY_WRITE, &options.directory, error);
     if (s != STATUS_OK) {
+        j->is_directory_unfit = s == STATUS_UNSUPPORTED;
         return s;
     }
     struct backup_follower *f = backup_follower_create(&j->link.port, &options);
-    while ((s = backup_follower_step(f)) != STATUS_INVALID ||
-           (j->has_written && !j->link.is_refused)) {
+    while (!is_final(j, s = step(j, f, options.directory))) {
         if (s != STATUS_OK) {
             error_join(error,
                        s,
@@ -275,8 +306,9 @@ int backup_run(struct command_line *line)
     }
     link_init(&j.link, &a, "backing up");
     struct error *error = &j.link.port.error;
-    int exit_status =
-        usage_exit_status(j.options.follows ? follow(&j, error) : run(&j, error), error);
+    enum status s = j.options.follows ? follow(&j, error) : run(&j, error);
+    /* The unit is not started again after a refusal, and each start might leave a file behind. */
+    int exit_status = j.is_directory_unfit ? usage_refuse(error) : usage_exit_status(s, error);
     link_deinit(&j.link);
     asker_deinit(&a);
     return exit_status;

@@ -26,6 +26,7 @@ verbs_lib = static_library(
         'net/link.c',
         'net/remote.c',
         'net/replication.c',
+        'node_disks.c',
         'order.c',
         'prefer.c',
         'progress.c',

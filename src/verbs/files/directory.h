@@ -9,11 +9,18 @@ enum directory_use {
     DIRECTORY_WRITE, /* It is created if need be, and locked against a second writer. */
 };
 
-/* The path must outlive the directory. */
+/*
+ * The path must outlive the directory. This call and those of a writer's port return UNSUPPORTED
+ * where trying again is of no use.
+ */
 MUST_CHECK enum status directory_open(const char *path,
                                       enum directory_use use,
                                       struct backup_directory **out,
                                       struct error *error);
+/* Returns the size of its file system, or 0 if that tells none. */
+uint64_t directory_disk_bytes(struct backup_directory *d);
+/* From now on, a write that would leave less free space gets NO_SPACE. */
+void directory_keep_free(struct backup_directory *d, uint64_t bytes);
 /* The directory may be NULL. Its sinks and sources must have ended. */
 void directory_close(struct backup_directory *d);
 

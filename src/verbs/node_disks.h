@@ -1,0 +1,16 @@
+/* What the disks of a cluster's nodes mean for the place of its backups. */
+#ifndef VERBS_NODE_DISKS_H
+#define VERBS_NODE_DISKS_H
+
+#include "verbs/net/ask.h"
+
+struct node_disks {
+    bool is_known;       /* Asking again would tell no more. */
+    bool is_encrypted;   /* The directory of some node is. */
+    uint64_t free_bytes; /* Backups must leave this much to a node that shares their disk. */
+};
+
+/* Asks for the health reports, on a connection of its own. The backups' disk has the given size. */
+struct node_disks node_disks_ask(struct asker *a, uint64_t disk_bytes);
+
+#endif
