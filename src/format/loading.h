@@ -19,6 +19,10 @@
  *   the metadata group   STAGING ─► HOLDING ─────────────────────────► IDLE
  *   the others           STAGING ─► DRAINING ─► HOLDING ─► APPLYING ─► IDLE
  *
+ * A *demotion* is a load that makes a standby of a cluster with its data. Groups close for it in
+ * the stage DRAINING of a first, empty delta. Until a second one gives it a moment of its new
+ * source, it can be undone by ENDING, also from CLOSING (SWITCH-1).
+ *
  * The bytes are in docs/internals/disk-format.md.
  */
 #ifndef FORMAT_LOADING_H
@@ -40,7 +44,8 @@
 #define LOAD_ID_AWAITED "awaiting-restore"
 #define LOAD_ID_FLUSH "flushing-for-a-load"
 #define LOAD_HAS_ENDED "ERR the load of this connection has ended"
-#define LOAD_MOMENT_BYTES_MAX 64u
+#define LOAD_MOMENT_BYTES_MAX 128u
+#define LOAD_MOMENT_BYTES_BEFORE_SWITCHOVER 64u /* the limit below that level */
 #define LOAD_FLUSHES_ALL (((1u << DATABASES_STORED) - 1) & ~(1u << DATABASE_HOLDERS))
 #define LOAD_DELTA_DROPPED "TRYAGAIN this delta has been dropped; begin it again"
 /* Some clients know this error by its whole text. */
@@ -101,6 +106,7 @@ struct loading_order {
     uint8_t id_size;
     uint8_t id[LOAD_ID_BYTES_MAX];
     bool takes_deltas;
+    bool is_demotion; /* Invariant: then it takes deltas. */
     struct loading_delta delta;
 };
 
@@ -208,8 +214,22 @@ static inline bool loading_takes_deltas(const struct loading_state *s)
 
 static inline bool loading_is_standby(const struct loading_state *s)
 {
+    enum loading_phase phase = s->order.phase;
     return s->order.delta.serves &&
-           (s->order.phase == LOAD_LOADING || s->order.phase == LOAD_ENDING);
+           (phase == LOAD_CLOSING || phase == LOAD_LOADING || phase == LOAD_ENDING);
+}
+
+/* Returns true for a demotion after which no other cluster may take writes yet. */
+static inline bool loading_can_be_undone(const struct loading_order *o)
+{
+    return o->is_demotion && o->delta.moment.size == 0;
+}
+
+/* Returns true while a demoted group finishes its votes and chores, so that its rows may change. */
+static inline bool loading_is_demoting(const struct loading_state *s)
+{
+    return s->order.is_demotion && s->order.delta.attempt == 1 &&
+           s->order.delta.stage == DELTA_DRAINING;
 }
 
 static inline bool loading_has_decided_delta(const struct loading_state *s)

@@ -1,6 +1,7 @@
 format_lib = static_library(
     'room_format',
     files(
+        'ancestry.c',
         'backup_record.c',
         'cut_message.c',
         'entry.c',

@@ -161,7 +161,7 @@ static enum status run_sweep(struct view_local *v, struct bytes key)
     if (status == STATUS_NOT_CACHED) {
         return status;
     }
-    if (status != STATUS_OK || !stream_needs_chore(&object)) {
+    if (status != STATUS_OK || !stream_needs_chore(&object) || local_is_standby(v)) {
         local_database(v)->garbage--;
         return STATUS_OK;
     }

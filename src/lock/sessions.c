@@ -80,6 +80,33 @@ void lock_table_recover(struct lock_table *t, uint64_t time_ms, uint64_t clock_u
     table_check(t);
 }
 
+uint64_t lock_table_longest_ms(const struct lock_table *t)
+{
+    uint64_t longest_ms = 0;
+    omap_each(item, &t->leases) {
+        const struct lease *l = omap_pointer_of(&item);
+        if (l->kind == LEASE_HOLDER) {
+            struct claim *c = claim_of_lease(l);
+            longest_ms = MAX(longest_ms, (uint64_t)claim_term_lease(c)->ttl_ms + c->delay_ms);
+        } else if (l->kind == LEASE_DELAY || l->kind == LEASE_ZOOKEEPER) {
+            longest_ms = MAX(longest_ms, l->ttl_ms);
+        }
+    }
+    return longest_ms;
+}
+
+void lock_table_end_named(struct lock_table *t, uint64_t time_ms, uint64_t clock_us)
+{
+    struct omap_item item;
+    lock_table_recover(t, time_ms, clock_us);
+    for (const struct omap_node *at = NULL; omap_next(&t->locks, &at, &item); at = NULL) {
+        const struct lock *l = omap_pointer_of(&item);
+        const struct list *claims = l->holder_count > 0 ? &l->holders : &l->delays;
+        claim_end_and_settle(t, claim_of(claims->next), true, time_ms);
+    }
+    table_check(t);
+}
+
 void lock_session_answer(struct lock_table *t, struct lock_session *s, struct buf *reply)
 {
     struct lock_stub own = {.number = s->lease.number, .left_ms = lease_left_ms(t, &s->lease)};

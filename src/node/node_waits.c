@@ -1,6 +1,7 @@
 /* This file connects src/wait to the node's shards. */
 #include "base/endian.h"
 #include "command/types/awaited.h"
+#include "format/loading.h"
 #include "keyspace/type.h"
 #include "node/node_internal.h"
 
@@ -21,6 +22,18 @@ void node_waits_group_split(struct node *node, uint32_t child)
     waits_group_split(node->waits, child, is_key_in);
 }
 
+static bool would_write(struct bytes name)
+{
+    struct awaited_key awaited;
+    return awaited_key_read(name, &awaited) &&
+           (awaited.type != OBJECT_TYPE_STREAM || awaited.has_group);
+}
+
+static bool is_standby(const struct node *node, uint32_t group)
+{
+    return loading_is_standby(shard_loading_state(node->groups[group].shard));
+}
+
 static struct wait_available available_of(void *owner, uint32_t group, struct bytes name)
 {
     struct node *node = owner;
@@ -28,6 +41,11 @@ static struct wait_available available_of(void *owner, uint32_t group, struct by
     if (locker_wait_name_read(name, &claim)) {
         return (struct wait_available){
             .count = shard_has_waited(node->groups[group].shard, claim) ? 1 : 0};
+    }
+    /* These waiters must get READONLY, or they would never look for the cluster that takes writes.
+     */
+    if (is_standby(node, group) && would_write(name)) {
+        return (struct wait_available){.count = AWAITED_FOR_ALL};
     }
     struct shard_available available = shard_available(node->groups[group].shard, name);
     return (struct wait_available){
@@ -72,6 +90,10 @@ void node_key_changed(void *owner, uint8_t database, const struct bytes *key, en
     struct node *node = owner;
     struct buf *name = &node->filled_name;
     if (node->waits == NULL || !waits_has_queues(node->waits)) {
+        return;
+    }
+    if (database == SHARD_ALL_DATABASES) {
+        waits_filled_all(node->waits, bytes_of_text(""));
         return;
     }
     if (type != 0 && type_ops(type)->is_awaited) {

@@ -154,6 +154,9 @@ struct shard_turn {
 void shard_turn_init(struct shard_turn *turn);
 void shard_turn_end(struct shard_turn *turn);
 
+/* key_changed gets this for its database if all waiters of the group must look again. */
+#define SHARD_ALL_DATABASES UINT8_MAX
+
 struct shard_options {
     uint16_t group;
     /* The group was founded with slot_first <= slot < slot_end. Both are 0 if a split made it. */

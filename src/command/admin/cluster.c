@@ -239,7 +239,8 @@ static const struct command dougong_subcommands[] = {
         .level = LEVEL_BACKUP,
         .arity = -3,
         .arity_max = 5,
-        .syntax = "<STATE | READ | SETTINGS | SCRIPTS <cursor:int | VERSION> | STORE kind bytes>",
+        .syntax = "<STATE | READ | SETTINGS | SCRIPTS <cursor:int | VERSION> | STORE kind bytes | "
+                  "ANCESTRY [branch:int time:time]>",
         .flags = COMMAND_PREPARED | COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI |
                  COMMAND_STALE_OK | COMMAND_SKIP_MONITOR | COMMAND_SKIP_SLOWLOG,
         .complexity = "O(N) where N is the size of the users, libraries or scripts",
@@ -348,7 +349,7 @@ static const struct command dougong_subcommands[] = {
         AUDIT_ALWAYS,
         -3,
         "<BEGIN id [floor:int [time:time [DELTAS]]] | END id [lock-delay:int] | ABORT [id] "
-        "| FLUSH number:int [ZNODES] | OPEN | DELAY ms:int | STATE>",
+        "| FLUSH number:int [ZNODES] | DEMOTE id number:int [UNDO] | OPEN | DELAY ms:int | STATE>",
         "Closes an empty cluster to other clients, or opens it again"),
     {
         .name = "standby",
@@ -360,7 +361,8 @@ static const struct command dougong_subcommands[] = {
         .level = LEVEL_HISTORY,
         .arity = -3,
         .syntax = "<BEGIN id from to time:time floor:int flushed:int [SERVE] "
-                  "| STORE attempt:int kind bytes | COMMIT id attempt:int bytes:int | STATE>",
+                  "| STORE attempt:int kind bytes | COMMIT id attempt:int bytes:int | BASE [bytes] "
+                  "| STATE>",
         .flags = COMMAND_PREPARED | COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI |
                  COMMAND_SKIP_MONITOR | COMMAND_SKIP_SLOWLOG,
         .complexity = "O(N) where N is the size of the delta",

@@ -53,5 +53,10 @@ void flush_rights_judge(struct bytes rights,
         if (arg_count > 4) {
             require_tree(v, rights);
         }
+    } else if (c->preparation == PREPARE_LOAD && bytes_equal_nocase(args[2], "demote")) {
+        /* Whoever keeps a standby can replace all its data and users. */
+        require_data(v, rights);
+        require_tree(v, rights);
+        require(v, judge(rights, "acl", "setuser"));
     }
 }

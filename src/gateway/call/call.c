@@ -37,7 +37,8 @@ void call_start(struct call *c, struct router *router, const struct call_request
 {
     const struct command *command = command_by_id((uint16_t)request->id);
     struct bytes args[1 + CALL_ARGS_MAX] = {bytes_of_text(command->name)};
-    ensure(!c->is_busy && c->done != NULL && command_arity_min(command) <= 1 + CALL_ARGS_MAX);
+    size_t arg_count = command_arity_min(command) + request->optional_count;
+    ensure(!c->is_busy && c->done != NULL && arg_count <= 1 + CALL_ARGS_MAX);
     memcpy(args + 1, request->args, sizeof request->args);
     buf_clear(&c->reply, REPLY_BYTES_KEPT);
     c->is_busy = true;
@@ -46,7 +47,7 @@ void call_start(struct call *c, struct router *router, const struct call_request
     c->route = (struct router_request){
         .command = command,
         .args = args,
-        .arg_count = command_arity_min(command),
+        .arg_count = arg_count,
         .resp = request->resp != 0 ? request->resp : 2,
         .pipeline = request->pipeline != NULL ? request->pipeline : &c->pipeline,
         .reply = &c->reply,

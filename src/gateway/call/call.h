@@ -9,13 +9,14 @@
 #include "gateway/router/router.h"
 #include "protocol/resp_reply.h"
 
-#define CALL_ARGS_MAX 3u
+#define CALL_ARGS_MAX 4u
 
 struct call_request {
     uint32_t group;
     enum command_id id;
     /* These follow the name. As many are sent as the command needs at least. */
     struct bytes args[CALL_ARGS_MAX];
+    uint8_t optional_count;           /* So many more are sent. */
     uint8_t resp;                     /* 0 selects RESP2 */
     uint16_t pass;                    /* for the call's own pipeline, see router_pipeline.pass */
     uint32_t writer;                  /* for the call's own pipeline, see router_pipeline.writer */

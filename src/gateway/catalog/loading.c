@@ -136,11 +136,26 @@ static bool skip_loads(struct catalog_routine *routine,
     if (!load_decode_report(routine, value->text, &report)) {
         return false;
     }
-    report.state.order.phase = LOAD_ABORTED;
+    /* A demotion keeps the data, so the load before it has not been given up. */
+    report.state.order.phase = latest.is_demotion ? LOAD_ENDED : LOAD_ABORTED;
     latest.phase = latest.phase == LOAD_LOADING ? LOAD_LOADING : LOAD_ABORTED;
     return report.state.order.number >= latest.number ||
            (load_send_order(routine, group, COMMAND_ID_LOADSTEP, &report.state.order) &&
             load_send_order(routine, group, COMMAND_ID_LOADSTEP, &latest));
+}
+
+/* An abort would delete the data, and an end would let two clusters take writes. */
+static bool repeat_demotion(struct catalog_routine *routine,
+                            struct loading_state *state,
+                            const struct loading_order *demotion)
+{
+    if (!load_settle(routine, state) ||
+        (loading_is_closed(state) &&
+         !(load_decide(routine, state, LOAD_ENDING) && load_settle(routine, state)))) {
+        return false;
+    }
+    state->order = *demotion;
+    return load_decide(routine, state, LOAD_CLOSING);
 }
 
 /* The metadata group is read last, so only a loss can show it behind another group. */
@@ -154,14 +169,19 @@ bool routine_align_loads(struct catalog_routine *routine, uint32_t delay_ms, boo
     }
     note_order(latest, state.order);
     if (latest->phase == LOAD_LOADING && state.order.number < latest->number) {
-        latest->phase = LOAD_ABORTED;
+        if (!latest->is_demotion) {
+            latest->phase = LOAD_ABORTED;
+        } else if (!repeat_demotion(routine, &state, latest)) {
+            return false;
+        }
     }
     latest->lock_delay_ms = delay_ms; /* The end of a load replaces a group's delay. */
     bool is_over = latest->number > 0 && latest->phase != LOAD_LOADING;
     bool is_good = load_send_to_each(routine, COMMAND_ID_LOADLOOK, NULL, skip_loads, latest) &&
                    load_settle(routine, &state);
     if (is_good && is_over && loading_is_closed(&state) && state.order.number <= latest->number) {
-        bool ends = state.order.number == latest->number && latest->phase == LOAD_ENDED;
+        bool ends = (state.order.number == latest->number || latest->is_demotion) &&
+                    latest->phase == LOAD_ENDED;
         state.order.lock_delay_ms = delay_ms;
         is_good = load_decide(routine, &state, ends ? LOAD_ENDING : LOAD_ABORTING) &&
                   load_settle(routine, &state);
@@ -514,6 +534,9 @@ void catalog_load(struct catalog_routine *routine)
     } else if (load_is_form(routine, "flush", 4, 5) &&
                (routine->arg_count == 4 || bytes_equal_nocase(routine->args[4], "znodes"))) {
         flush(routine);
+    } else if (load_is_form(routine, "demote", 5, 6) &&
+               (routine->arg_count == 5 || bytes_equal_nocase(routine->args[5], "undo"))) {
+        load_demote(routine);
     } else if (load_is_form(routine, "delay", 4, 4)) {
         shorten_delay(routine);
     } else if (load_is_form(routine, "state", 3, 3)) {

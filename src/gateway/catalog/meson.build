@@ -19,6 +19,7 @@ catalog_lib = static_library(
         'scripts.c',
         'series.c',
         'standby.c',
+        'switchover.c',
         'texts.c',
         'users.c',
         'users_lease.c',

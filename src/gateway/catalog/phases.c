@@ -4,7 +4,10 @@
  */
 #include "gateway/catalog/phases.h"
 
+#include <inttypes.h>
+
 #include "base/level.h"
+#include "format/cut_message.h"
 
 #define RETRY_PAUSE_MS 10u
 /* The gateway that has begun a phase has this long before another node helps it. */
@@ -130,7 +133,7 @@ static bool has_followed(const struct loading_state *state, const struct loading
     if (state->order.number != order->number) {
         return state->order.number > order->number;
     }
-    return order->phase == LOAD_LOADING || !loading_is_closed(state);
+    return order->phase == LOAD_LOADING ? !loading_is_demoting(state) : !loading_is_closed(state);
 }
 
 /* Repeats the order until the group has followed it. */
@@ -144,7 +147,7 @@ static bool insist(struct catalog_routine *routine,
     routine_renew(routine);
     bool is_good = load_decode_report(routine, value->text, &report);
     while (is_good && !has_followed(&report.state, order)) {
-        is_good = (order->phase != LOAD_LOADING || loading_is_flush(order) ||
+        is_good = (order->phase != LOAD_LOADING || loading_is_flush(order) || order->is_demotion ||
                    loading_report_count(&report) == 0) &&
                   load_pause(routine) &&
                   load_ask(routine, group, COMMAND_ID_LOADSTEP, order, &report);
@@ -164,11 +167,36 @@ bool load_tell_groups(struct catalog_routine *routine,
     return true;
 }
 
+/* Raises the lock delay of the order in the context to what a demoted group needs. */
+static bool add_lock_delay(struct catalog_routine *routine,
+                           uint32_t group,
+                           const struct resp_value *value,
+                           void *context)
+{
+    struct loading_order *order = context;
+    struct loading_report report;
+    (void)group;
+    if (!load_decode_report(routine, value->text, &report)) {
+        return false;
+    }
+    order->lock_delay_ms = MAX(order->lock_delay_ms, report.state.order.lock_delay_ms);
+    return true;
+}
+
 static bool close_groups(struct catalog_routine *routine, struct loading_state *state)
 {
     if (loading_is_flush(&state->order)) {
         return load_tell_groups(routine, state->order, LOAD_LOADING) &&
                load_decide(routine, state, LOAD_REFUSING);
+    }
+    if (state->order.is_demotion) {
+        return load_tell_groups(routine, state->order, LOAD_LOADING) &&
+               load_send_to_each(routine,
+                                 COMMAND_ID_LOADLOOK,
+                                 NULL,
+                                 add_lock_delay,
+                                 &state->order) &&
+               load_decide(routine, state, LOAD_LOADING);
     }
     if (!routine_read_libraries(routine)) {
         return false;
@@ -207,6 +235,19 @@ static bool open_groups(struct catalog_routine *routine,
            load_decide(routine, state, phase);
 }
 
+/* A restored cluster equals a backup now. Without that time, no alert would miss the next one. */
+static bool expect_backups(struct catalog_routine *routine, const struct loading_order *order)
+{
+    const struct catalog_options *o = &routine->catalog->options;
+    if (*o->level < LEVEL_SWITCHOVER || !loading_is_restore(order) || order->is_demotion) {
+        return true;
+    }
+    buf_clear(&routine->answer, 0);
+    buf_printf(&routine->answer, "%" PRIu64, env_time_ms(o->env));
+    struct bytes args[2] = {buf_bytes(&routine->answer)};
+    return routine_ask_metadata(routine, COMMAND_ID_SET, LAST_BACKUP_KEY, args);
+}
+
 static bool finish_phase(struct catalog_routine *routine, struct loading_state *state)
 {
     enum loading_phase phase = state->order.phase;
@@ -217,7 +258,8 @@ static bool finish_phase(struct catalog_routine *routine, struct loading_state *
         return standby_finish_delta(routine, state);
     }
     if (phase == LOAD_ENDING) {
-        return load_install_users(routine) && open_groups(routine, state, LOAD_ENDED);
+        return load_install_users(routine) && expect_backups(routine, &state->order) &&
+               open_groups(routine, state, LOAD_ENDED);
     }
     return open_groups(routine, state, LOAD_ABORTED);
 }

@@ -67,6 +67,14 @@ bool load_is_form(const struct catalog_routine *routine,
                   size_t most);
 MUST_CHECK bool load_check_users(struct catalog_routine *routine, struct bytes stored);
 
+/* switchover.c */
+/* LOAD DEMOTE id number [UNDO] */
+void load_demote(struct catalog_routine *routine);
+/* STANDBY BASE [bytes] */
+void standby_serve_base(struct catalog_routine *routine);
+/* CATALOG ANCESTRY [branch time] */
+void catalog_ancestry(struct catalog_routine *routine);
+
 /* standby.c */
 /* Has all groups apply the delta that is decided. */
 MUST_CHECK bool standby_finish_delta(struct catalog_routine *routine, struct loading_state *state);

@@ -7,7 +7,7 @@
 #include "acl/patches.h"
 #include "base/level.h"
 #include "format/txn_message.h"
-#include "gateway/catalog/internal.h"
+#include "gateway/catalog/phases.h"
 #include "protocol/error_texts.h"
 
 /* A piece of the scripts ends with the scan that reaches one of these. */
@@ -191,6 +191,8 @@ void catalog_records(struct catalog_routine *routine)
         read_scripts_version(routine, &records);
     } else if (is_form(routine, "scripts", 4)) {
         read_scripts(routine, &records);
+    } else if (is_form(routine, "ancestry", 3) || is_form(routine, "ancestry", 5)) {
+        catalog_ancestry(routine);
     } else if (is_form(routine, "store", 5)) {
         store(routine);
     } else {

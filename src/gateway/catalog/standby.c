@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/level.h"
 #include "gateway/catalog/phases.h"
 #include "placement/map.h"
 #include "protocol/error_texts.h"
@@ -221,7 +222,9 @@ static bool read_delta(struct catalog_routine *routine, struct loading_delta *de
         !load_read_number(routine, ARG_FLUSHED, (1u << DATABASES_STORED) - 1, &flushed)) {
         return false;
     }
-    if (routine->args[ARG_TO].size > LOAD_MOMENT_BYTES_MAX) {
+    bool is_older = *routine->catalog->options.level < LEVEL_SWITCHOVER;
+    if (routine->args[ARG_TO].size >
+        (is_older ? LOAD_MOMENT_BYTES_BEFORE_SWITCHOVER : LOAD_MOMENT_BYTES_MAX)) {
         return routine_fail(routine, "ERR the name of the moment is too long");
     }
     delta->next.size = (uint8_t)bytes_copy(delta->next.name, routine->args[ARG_TO]).size;
@@ -372,6 +375,8 @@ void catalog_standby(struct catalog_routine *routine)
                (routine->arg_count == ARG_SERVE ||
                 bytes_equal_nocase(routine->args[ARG_SERVE], "serve"))) {
         begin(routine);
+    } else if (load_is_form(routine, "base", 3, 4)) {
+        standby_serve_base(routine);
     } else if (load_is_form(routine, "commit", 6, 6)) {
         commit(routine);
     } else if (load_is_form(routine, "store", 6, 6)) {

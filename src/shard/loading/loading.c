@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "base/level.h"
+#include "lock/recovery.h"
 #include "protocol/resp_writer.h"
 #include "shard/standby/standby.h"
 
@@ -46,6 +47,11 @@ static const char *refusal(const struct shard *s, const struct command *command,
         return NULL;
     }
     if (s->options.group == 0 && pass == loading_settler_pass(load)) {
+        return NULL;
+    }
+    /* A leader proposes the end of a lease only once, and the demotion may yet be undone. */
+    if (loading_is_demoting(load) &&
+        (command->id == COMMAND_ID_LOCKFREE || command->id == COMMAND_ID_ZKFREE)) {
         return NULL;
     }
     if (pass != loading_pass(load) && pass != 0 && (command->flags & COMMAND_WRITE) != 0) {
@@ -267,7 +273,8 @@ static void enter(struct shard *s, const struct loading_order *order)
     load->order = *order;
     load->order.delta.stage = DELTA_IDLE;
     load->has_writes = false;
-    load->has_gap = order->phase == LOAD_LOADING && order->delta.attempt > 0;
+    load->has_gap =
+        order->phase == LOAD_LOADING && order->delta.attempt > 0 && !loading_can_be_undone(order);
     if (loading_takes_deltas(load) && s->options.group != 0) {
         load->copied_to = VERSION_UNKNOWN;
     }
@@ -299,6 +306,52 @@ static void close_if_empty(struct shard *s, const struct loading_order *order)
     }
 }
 
+/* The holders still trust their leases, so the lock delay says for how long (SWITCH-3). */
+static void end_leases(struct shard *s)
+{
+    struct loading_state *load = &s->state.load;
+    uint64_t longest_ms = lock_table_longest_ms(s->state.locks);
+    longest_ms = MAX(longest_ms, loading_lock_delay_ms(load, s->progress.stamp_ms));
+    if (longest_ms > 0) {
+        reached("demotion: leases end");
+        load->order.lock_delay_ms = (uint32_t)MIN(longest_ms, UINT32_MAX);
+        load->locks_from_ms = s->progress.stamp_ms + longest_ms;
+    }
+    lock_table_end_named(s->state.locks, s->state.time_ms, shard_lease_clock_us(s));
+    shard_znodes_end_sessions(s);
+    ensure(lock_table_rows(s->state.locks) == 0);
+}
+
+/* A COMMIT or a chore would change rows after the last delta, and beneath later ones. */
+static void finish_demotion(struct shard *s)
+{
+    if (has_open_votes(s) || shard_page_counts(s).chores > 0) {
+        reached("demotion: a group is not at rest yet");
+        return;
+    }
+    end_leases(s);
+    if (s->options.key_changed != NULL) {
+        s->options.key_changed(s->options.owner, SHARD_ALL_DATABASES, NULL, 0);
+    }
+    s->state.load.order.delta.stage = DELTA_IDLE;
+    lock_queue_wake(s);
+}
+
+/* After a recovery the order may be of a later delta, so that the group has a gap. */
+static void demote(struct shard *s, const struct loading_order *order)
+{
+    struct loading_state *load = &s->state.load;
+    enter(s, order);
+    if (s->options.group != 0) {
+        load->order.delta = (struct loading_delta){.attempt = 1,
+                                                   .decided = 1,
+                                                   .moment.time_ms = order->delta.moment.time_ms,
+                                                   .serves = true,
+                                                   .stage = DELTA_DRAINING};
+        finish_demotion(s);
+    }
+}
+
 static void end(struct shard *s, const struct loading_order *order)
 {
     shard_fill_end(s);
@@ -311,7 +364,8 @@ static void end(struct shard *s, const struct loading_order *order)
     }
     if (order->lock_delay_ms > 0) {
         s->state.load.locks_from_ms = s->progress.stamp_ms + order->lock_delay_ms;
-    } else if (loading_is_restore(order) && s->state.level >= LEVEL_RESTORED_SETTINGS) {
+    } else if (loading_is_restore(order) && !loading_can_be_undone(order) &&
+               s->state.level >= LEVEL_RESTORED_SETTINGS) {
         /* The delay of an earlier restore has gone with its data. */
         s->state.load.locks_from_ms = 0;
     }
@@ -350,6 +404,9 @@ static bool may_follow(const struct shard *s, enum loading_phase next)
         [LOAD_LOADING] = 1u << LOAD_ENDED | 1u << LOAD_ABORTED,
         [LOAD_ABORTING] = 1u << LOAD_ABORTED,
     };
+    if (s->state.load.order.is_demotion && s->state.load.order.phase == LOAD_CLOSING) {
+        return next == LOAD_LOADING || next == LOAD_ENDING;
+    }
     const unsigned *table = s->options.group == 0 ? deciding : following;
     return (table[s->state.load.order.phase] & 1u << next) != 0;
 }
@@ -358,9 +415,13 @@ static void follow(struct shard *s, const struct loading_order *order)
 {
     const struct loading_state *load = &s->state.load;
     if (order->number > load->order.number && !loading_is_closed(load)) {
-        if (order->phase == (s->options.group == 0 ? LOAD_CLOSING : LOAD_LOADING)) {
+        bool closes = order->phase == (s->options.group == 0 ? LOAD_CLOSING : LOAD_LOADING);
+        if (closes && order->is_demotion) {
+            demote(s, order);
+        } else if (closes) {
             close_if_empty(s, order);
-        } else if (order->phase == LOAD_ABORTED) {
+        } else if (order->phase == LOAD_ABORTED ||
+                   (order->phase == LOAD_ENDED && order->is_demotion)) {
             enter(s, order); /* A late order to close then has no effect. */
         }
     } else if (order->number == load->order.number && may_follow(s, order->phase) &&
@@ -382,21 +443,30 @@ static bool is_about_delta(const struct shard *s, const struct loading_order *or
            order->number == now->number;
 }
 
+static unsigned level_of(const struct loading_order *order)
+{
+    if (order->is_demotion) {
+        return LEVEL_SWITCHOVER;
+    }
+    return order->takes_deltas ? LEVEL_HISTORY : LEVEL_BACKUP;
+}
+
 /* An order that does not fit has no effect. Its sender learns from the report what holds. */
 enum status shard_loading_step(struct shard *s, const struct command_call *call)
 {
     struct loading_order order = order_of(call);
     bool tree_obstructs = false;
-    if (order.phase == LOAD_LOADING && !is_flush(s, &order) &&
+    if (order.phase == LOAD_LOADING && !is_flush(s, &order) && !order.is_demotion &&
         !shard_znodes_obstruct(s, call->view, &order, &tree_obstructs)) {
         return shard_apply_stopped(s);
     }
-    if (is_about_delta(s, &order)) {
+    if (is_about_delta(s, &order) && loading_is_demoting(&s->state.load)) {
+        finish_demotion(s);
+    } else if (is_about_delta(s, &order)) {
         if (!standby_follow(s, &order)) {
             return shard_apply_stopped(s);
         }
-    } else if (s->state.level >= (order.takes_deltas ? LEVEL_HISTORY : LEVEL_BACKUP) &&
-               !tree_obstructs) {
+    } else if (s->state.level >= level_of(&order) && !tree_obstructs) {
         follow(s, &order);
     }
     answer(s, call, tree_obstructs);

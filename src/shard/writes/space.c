@@ -5,6 +5,7 @@
  */
 #include "base/assert.h"
 #include "evict/census.h"
+#include "format/ancestry.h"
 #include "format/cut_message.h"
 #include "shard/txn/internal.h"
 
@@ -82,6 +83,8 @@ static bool is_of_backup(struct shard *s, const struct command *command)
         return work.command_count == 1 && body_next(s, &b) && COMMAND_ID_IS_CUT(b.c.command->id);
     }
     return COMMAND_ID_IS_CUT(command->id) ||
+           (s->options.group == 0 && command->type == OBJECT_TYPE_ZSET &&
+            bytes_equal_text(s->args.list[1], ANCESTRY_KEY)) ||
            (s->options.group == 0 && command->id == COMMAND_ID_SET &&
             (bytes_equal_text(s->args.list[1], LAST_BACKUP_KEY) ||
              bytes_equal_text(s->args.list[1], LAST_DELTA_KEY)));
