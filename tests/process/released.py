@@ -25,12 +25,13 @@ from lib import (
     temp_dir,
     wait_until,
 )
-from released_state import State
+from released_state import State, done
 
 FOLDER = ROOT / "tests/released"
 FIRST = 0  # the level of the first released build
 VERSION_0_1 = 8
 VERSION_0_2 = 18
+VERSION_0_3 = 24
 FIRST_WITH_STATE = 8  # From this level on, directories hold all types and released_state.py's.
 FIRST_WITH_TREE = 18  # And from this one streams, fields that expire, split groups and znodes.
 BUILD_SECONDS = 600
@@ -68,7 +69,7 @@ def levels() -> list[int]:
 
 def binary_of(level: int) -> str:
     """The released node of that level, built from history where that has it. Each build takes
-    minutes, so tests run only the three releases."""
+    minutes, so tests run only the releases."""
     done = subprocess.run(
         [ROOT / "tools/build-released", str(level)],
         stdin=subprocess.DEVNULL,
@@ -139,7 +140,10 @@ def kinds_in_log(data: str) -> collections.Counter[int]:
     """How many records of which kind the log holds."""
     found: collections.Counter[int] = collections.Counter()
     for path in Path(data, "log").glob("*.log"):
-        segment = path.read_bytes()
+        try:
+            segment = path.read_bytes()
+        except FileNotFoundError:
+            continue  # A running node has just recycled it.
         ends = list(batch_ends(segment))
         for at, end in zip(ends, ends[1:]):
             at += BATCH_HEADER_BYTES
@@ -264,6 +268,17 @@ def read_rows(client: Client, is_all_here: bool = True) -> list[Row]:
         )
     client.call("SELECT", "0")
     return rows
+
+
+def read_changes(client: Client, position: str) -> list[int]:
+    """Returns a checksum of each change behind the position. Groups have no order among them."""
+    found: list[int] = []
+    while True:
+        reply = done(client, "CHANGES.READ", position, "COUNT", 1000, "BLOCK", 500)
+        if not reply[2]:
+            return sorted(found)
+        position = reply[0]
+        found += [crc32c(repr(change).encode()) for change in reply[2]]
 
 
 def wanted_rows(level: int, name: str) -> list[Row]:

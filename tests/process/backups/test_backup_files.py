@@ -21,6 +21,7 @@ from lib import (
     later_server,
     long,
     run,
+    sample_or_all,
     temp_dir,
 )
 from released_backups import KEY, SAMPLES, check_keys, contents_of, describe, verb
@@ -77,6 +78,21 @@ def test_released_backups_are_restored() -> None:
             check_tree(node, tree, is_restored=True)
         same = verb("export", folder / "full", folder / "incremental", "-")
         check_eq(verb("export", folder / "encrypted", "-", "--key-file", KEY), same, "the dump")
+
+
+def test_released_deltas_are_restored() -> None:
+    for folder in SAMPLES.glob("*/deltas"):
+        contents = contents_of(folder.parent)
+        floor = contents["state"]["version"] + TOKENS_OF_A_DAY
+        moments = [("later", []), ("full", ["--until", contents["moment"]])]
+        for name, until in sample_or_all(moments[:1], moments):
+            node = with_zookeeper(Server()).start()
+            words = ["--connect", f"127.0.0.1:{node.port}", "--token-floor", floor]
+            verb("restore", folder, *until, *words, "--lock-delay", 0)
+            with node.client() as client:
+                check_keys(client, contents[name])
+                check_users(client, contents["state"])
+            check_tree(node, contents["trees"][0], is_restored=True)
 
 
 def test_export_to_redis_7_0() -> None:

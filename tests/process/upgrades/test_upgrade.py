@@ -2,10 +2,12 @@
 """What released builds wrote is opened whole, and a cluster of theirs is upgraded while it serves."""
 
 import subprocess
+import time
 from collections.abc import Sequence
 from typing import Any
 
 import helpers  # noqa: F401
+from clocks import Clocks
 from cluster import Cluster, as_dict
 from history import History
 from lib import BINARY, Server, check, check_eq, long, run, sample_or_all, wait_until
@@ -17,6 +19,7 @@ from released import (
     RELOCATED_ENTRY,
     VERSION_0_1,
     VERSION_0_2,
+    VERSION_0_3,
     Row,
     binary_of,
     check_rows,
@@ -26,6 +29,7 @@ from released import (
     kinds_in_log,
     levels,
     open_cluster,
+    read_changes,
     read_rows,
     slots_of_groups,
     unpack,
@@ -33,11 +37,12 @@ from released import (
     wanted_rows,
     wanted_states,
 )
+from released_backups import KEY
 from released_state import check_state
 from released_tree import check_tree, with_zookeeper
 from visitors import Visitors
 
-RELEASES = (FIRST, VERSION_0_1, VERSION_0_2)
+RELEASES = (FIRST, VERSION_0_1, VERSION_0_2, VERSION_0_3)
 BEHIND_BYTES = 60_000
 BEHIND_WRITES = 250
 CAUGHT_UP_SECONDS = 10
@@ -102,12 +107,33 @@ def test_directory_of_one_node(
         check_strings_change(node, wanted_rows(level, "one"))
 
 
+def test_encrypted_directory_with_a_history() -> None:
+    history = wanted_states(VERSION_0_3, "encrypted")[-1]["history"]
+    data = str(unpack(VERSION_0_3, "encrypted") / "1")
+    node = with_zookeeper(Server(data=data, node_options=["--data-key-file", str(KEY)]))
+    # No history lasts longer than 30 days, so the node starts a minute after it was killed.
+    Clocks([node]).set(node, history["time"] + 60 - int(time.time()))
+    with node.start().client() as client:
+        check_eq(read_changes(client, history["position"]), history["changes"], "the changes")
+    check_holds(node, VERSION_0_3, "encrypted", "with its key")
+
+
+@long("src/placement/", "src/cluster/", "tests/released/")
+def test_three_of_five_copies_have_all() -> None:
+    cluster = open_cluster(unpack(VERSION_0_3, "five"))
+    del cluster.nodes[:2]
+    for node in cluster.nodes:
+        with_zookeeper(node).spawn()
+    wait_leaders(cluster)
+    check_holds(cluster.nodes[-1], VERSION_0_3, "five", "without two nodes")
+
+
 def recovered(cluster: Cluster) -> int:
     return sum(info(node, "transactions")["transactions_recovered"] for node in cluster.nodes)
 
 
 def test_directories_of_three_nodes(
-    chosen: Sequence[int] = sample_or_all((FIRST,), (FIRST, VERSION_0_2))
+    chosen: Sequence[int] = sample_or_all((FIRST,), (FIRST, VERSION_0_2, VERSION_0_3))
 ) -> None:
     for level in chosen:
         cluster = open_cluster(unpack(level, "three"))
@@ -408,6 +434,8 @@ if __name__ == "__main__":
     run(
         [
             test_directory_of_one_node,
+            test_encrypted_directory_with_a_history,
+            test_three_of_five_copies_have_all,
             test_directories_of_three_nodes,
             test_damage_in_an_old_directory,
             test_exchange_under_load,

@@ -2,14 +2,17 @@
 """Clusters of released builds are upgraded while they serve, and go back while one node is old."""
 
 import helpers  # noqa: F401
+from backups.test_replay import AT_ONCE, Source, Tool, wait_reply
 from cluster import Cluster
 from lib import BINARY, check_eq, long, run, wait_until
+from members import Members
 from released import (
     FIRST,
     FIRST_WITH_STATE,
     FIRST_WITH_TREE,
     VERSION_0_1,
     VERSION_0_2,
+    VERSION_0_3,
     binary_of,
     split,
 )
@@ -18,7 +21,7 @@ from released_tree import check_tree, with_zookeeper, write_tree
 from upgrades.test_upgrade import LEVEL_SECONDS, check_old_refuses, exchange, status, todays_level
 from visitors import Visitors
 
-WATCHDOG_SECONDS = 420
+WATCHDOG_SECONDS = 600
 
 
 def upgrade_with_a_way_back(level: int, groups: int) -> None:
@@ -77,8 +80,46 @@ def test_upgrade_of_0_2() -> None:
     upgrade_with_a_way_back(VERSION_0_2, groups=2)
 
 
+@long("src/data/", "src/log/", "src/cluster/", "src/node/", "src/peer/", "src/shard/")
+def test_upgrade_of_0_3() -> None:
+    upgrade_with_a_way_back(VERSION_0_3, groups=2)
+
+
+@long("src/backup/", "src/format/", "src/shard/standby/", "src/gateway/catalog/")
+def test_upgrade_of_a_standby_and_its_source() -> None:
+    """The standby goes first, under the old tools. The new ones then go on with the same files."""
+    old = binary_of(VERSION_0_3)
+    active, passive = Members(3, 2), Members(3, 2)
+    for node in active.nodes + passive.nodes:
+        node.binary = old
+    source, reader = Source(active), passive.start().nodes[0]
+    reader.call("FLUSHALL")
+    backup = source.node.verb_words("backup", "--follow", source.folder, "--every", "200ms")
+    restore = reader.verb_words("restore", source.folder, "--follow")
+
+    def check_follows() -> None:
+        wait_reply(reader, "LLEN steps", source.node.call("RPUSH", "steps", "x" * 3000))
+
+    for cluster, tools in (passive, old), (active, BINARY):
+        with Tool([tools, *backup[1:]]), Tool([tools, *restore[1:]]):
+            for node in cluster.nodes:
+                check_follows()
+                exchange(cluster, node.number, BINARY)
+            cluster.wait_all(lambda n: n.status()["level"] > VERSION_0_3, "a level", LEVEL_SECONDS)
+            check_follows()
+    active.kill_all()
+    reader.verb("restore", source.folder, "--promote", *AT_ONCE)
+    check_eq(reader.call("RPUSH", "steps", "last"), 9, "the length after the promotion")
+
+
 if __name__ == "__main__":
     run(
-        [test_upgrade_of_the_first_release, test_upgrade_of_0_1, test_upgrade_of_0_2],
+        [
+            test_upgrade_of_the_first_release,
+            test_upgrade_of_0_1,
+            test_upgrade_of_0_2,
+            test_upgrade_of_0_3,
+            test_upgrade_of_a_standby_and_its_source,
+        ],
         WATCHDOG_SECONDS,
     )
