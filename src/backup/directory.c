@@ -65,6 +65,12 @@ bool backup_file_parse(const char *name, struct backup_file *out_file)
     return out_file->sequence > 0 && strcmp(backup_file_name(*out_file).text, name) == 0;
 }
 
+bool backup_file_parse_path(const char *path, struct backup_file *out_file)
+{
+    const char *slash = strrchr(path, '/');
+    return backup_file_parse(slash != NULL ? slash + 1 : path, out_file);
+}
+
 static int compare_files(const void *left, const void *right)
 {
     const struct backup_file *a = left;

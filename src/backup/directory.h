@@ -52,6 +52,8 @@ struct backup_file backup_file_of(const struct backup_manifest *m);
 struct backup_file_name backup_file_name(struct backup_file file);
 /* Accepts only what backup_file_name returns. */
 MUST_CHECK bool backup_file_parse(const char *name, struct backup_file *out_file);
+/* Does the same for the last part of a path. */
+MUST_CHECK bool backup_file_parse_path(const char *path, struct backup_file *out_file);
 
 /* The files ascend by sequence, and a cut's delta precedes its full backup. */
 struct backup_listing {

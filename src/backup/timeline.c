@@ -370,6 +370,124 @@ enum status timeline_find_path(struct timeline *t, uint64_t time_ms)
                                        : s;
 }
 
+/* ---- all moments ----------------------------------------------------------------------------- */
+
+/* Reading all files can take hours, in which the oldest may be pruned. */
+static bool was_pruned(const struct timeline *t, struct backup_file name)
+{
+    struct backup_listing now = {0};
+    bool is_pruned = backup_directory_list(t->directory, &now, NULL) == STATUS_OK &&
+                     now.count > 0 && now.files[0].sequence > name.sequence;
+    backup_listing_deinit(&now);
+    return is_pruned;
+}
+
+static void note_fault(struct timeline *t,
+                       struct timeline_review *r,
+                       enum status s,
+                       struct backup_file name)
+{
+    bool may_be_pruned = s == STATUS_INCOMPLETE && r->faults < TIMELINE_FAULTS_SHOWN;
+    if (s != STATUS_OK && !(may_be_pruned && was_pruned(t, name)) &&
+        ++r->faults <= TIMELINE_FAULTS_SHOWN) {
+        r->on_fault(t->error);
+    }
+}
+
+/* Moments that are known only by a name have zeros for their ids, and so fit each other. */
+static struct front review_file(struct timeline *t,
+                                struct timeline_review *r,
+                                struct backup_file name)
+{
+    struct timeline_file f = {.name = name};
+    struct front front = {0};
+    enum status s = read_manifest(t, &f);
+    if (s == STATUS_INVALID && f.chain == NULL && r->may_lack_key && t->secret.size == 0) {
+        r->has_lacked_key = true;
+        front = (struct front){{.sequence = name.sequence}, {.sequence = name.sequence - 1}};
+    } else {
+        s = s == STATUS_OK && !r->trusts_contents ? backup_chain_check(f.chain, t->error) : s;
+        note_fault(t, r, s, name);
+    }
+    if (s == STATUS_OK) {
+        front = (struct front){f.moment, base_of(&f)};
+    }
+    timeline_close(t, &f);
+    return front;
+}
+
+/* Returns true if a delta's base can be restored. One that cannot has been reported before. */
+static bool has_base(struct timeline *t,
+                     struct timeline_review *r,
+                     const struct moment *reached,
+                     struct backup_file name,
+                     const struct moment *base)
+{
+    enum status s = STATUS_OK;
+    for (size_t i = seek(t, name.sequence - 1); i < seek(t, name.sequence); i++) {
+        if (moment_equal(base, &reached[i]) && is_same_cluster(base, &reached[i])) {
+            return true;
+        }
+        if (reached[i].sequence != 0) {
+            s = refuse_foreign(t, name, t->listing.files[i]);
+        }
+    }
+    note_fault(t, r, s, name);
+    return false;
+}
+
+static bool has_full(const struct timeline *t, struct backup_file name)
+{
+    return is_listed(t, (struct backup_file){name.sequence, name.time_ms, .is_delta = false});
+}
+
+/* Whoever keeps old full backups without their deltas leaves gaps that are no fault. */
+static enum status check_predecessor(struct timeline *t, const struct backup_file *name)
+{
+    if (name == t->listing.files) {
+        return has_full(t, *name) ? STATUS_OK
+                                  : error_set(t->error,
+                                              STATUS_INCOMPLETE,
+                                              "the full backup before %s is missing from %s",
+                                              backup_file_name(*name).text,
+                                              t->directory->name);
+    }
+    bool is_good =
+        name[-1].sequence + 1 >= name->sequence || (!name[-1].is_delta && has_full(t, *name));
+    return is_good ? STATUS_OK : check_gap(t, name[-1].sequence, *name, TIMELINE_LATEST);
+}
+
+void timeline_review(struct timeline *t, struct timeline_review *r)
+{
+    struct moment *reached = mem_alloc_zero((t->listing.count + 1) * sizeof *reached);
+    struct timeline_file last = {0};
+    for (size_t i = 0; i < t->listing.count; i++) {
+        const struct backup_file *name = &t->listing.files[i];
+        note_fault(t, r, check_predecessor(t, name), i > 0 ? name[-1] : *name);
+        struct front front = review_file(t, r, *name);
+        if (front.moment.sequence == 0 ||
+            (name->is_delta && !has_base(t, r, reached, *name, &front.base))) {
+            continue;
+        }
+        reached[i] = front.moment;
+        if (name->is_delta && has_full(t, *name)) {
+            continue;
+        }
+        last = (struct timeline_file){.name = *name, .moment = front.moment};
+        if (r->moments++ == 0) {
+            r->first = *name;
+        }
+        if (r->on_moment != NULL) {
+            r->on_moment(*name);
+        }
+    }
+    r->last = last.name;
+    if (r->moments > 0) {
+        note_fault(t, r, check_one_cluster(t, &last, TIMELINE_LATEST), last.name);
+    }
+    mem_free(reached);
+}
+
 /* ---- going on from a moment ------------------------------------------------------------------ */
 
 static enum status open_successor(struct timeline *t,

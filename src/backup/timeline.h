@@ -15,6 +15,8 @@
 #define TIMELINE_LATEST UINT64_MAX
 /* The tool is silent while it reads the files of one merge. */
 #define TIMELINE_MERGED_MAX 1024u
+/* A review only counts further faults. With a wrong key, each file has one. */
+#define TIMELINE_FAULTS_SHOWN 20u
 
 /* This is the state that a cluster had at a cut. */
 struct moment {
@@ -63,6 +65,22 @@ MUST_CHECK enum status timeline_list(struct timeline *t);
 /* Checks a whole file, unless it is open. After a failure it is closed. */
 MUST_CHECK enum status timeline_open(struct timeline *t, struct timeline_file *f);
 void timeline_close(struct timeline *t, struct timeline_file *f);
+
+struct timeline_review {
+    bool trusts_contents; /* The caller has read the files, so their manifests are enough. */
+    bool may_lack_key;    /* Without a secret, encrypted files are then judged by their names. */
+    void (*on_moment)(struct backup_file name); /* It may be NULL. */
+    void (*on_fault)(const struct error *fault);
+    /* The rest is the result. */
+    struct backup_file first; /* of the moments that can be restored */
+    struct backup_file last;
+    size_t moments;
+    size_t faults;
+    bool has_lacked_key;
+};
+
+/* Checks every file, and that each has a path to a full backup (REPLAY-1). */
+void timeline_review(struct timeline *t, struct timeline_review *review);
 
 /* Finds and checks the path to the last moment up to the time. */
 MUST_CHECK enum status timeline_find_path(struct timeline *t, uint64_t time_ms);

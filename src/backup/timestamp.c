@@ -118,9 +118,8 @@ enum status timestamp_parse(const char *text, uint64_t *out_ms, struct error *er
 {
     struct scan s = {.at = text};
     struct backup_file file;
-    const char *slash = strrchr(text, '/');
     int64_t ms = 0;
-    if (backup_file_parse(slash != NULL ? slash + 1 : text, &file)) {
+    if (backup_file_parse_path(text, &file)) {
         *out_ms = file.time_ms;
         return STATUS_OK;
     }

@@ -131,7 +131,7 @@ const struct option options_backup_table[] = {
      .help = "leave out the groups that have lost their majority, instead of failing. FILE must\n"
              "not exist yet."},
     {"--verify", NULL, OPTION_FLAG, offsetof(struct options_backup, verifies),
-     .help = "check one or more existing backups instead, without a cluster."},
+     .help = "check existing backups or a directory of --follow instead, without a cluster."},
     {"--follow", NULL, OPTION_FLAG, offsetof(struct options_backup, follows),
      .help = "take FILE as a directory, and write full backups and deltas to it until stopped.\n"
              "The cluster needs a history-time."},
@@ -156,7 +156,7 @@ const struct option options_restore_table[] = {
      .help = "restore the last moment of DIR up to this time, which needs its zone:\n"
              "2027-01-05T14:02:00Z or '2027-01-05 15:02 +01:00'. Default: the latest."},
     {"--list", NULL, OPTION_FLAG, offsetof(struct options_restore, lists),
-     .help = "only print the moments of DIR. With --until, check the files of that one."},
+     .help = "only check and print the moments of DIR, or with --until that one."},
     {"--follow", NULL, OPTION_FLAG, offsetof(struct options_restore, follows),
      .help = "keep the cluster at the latest moment of DIR, as a standby that serves reads."},
     {"--promote", NULL, OPTION_FLAG, offsetof(struct options_restore, promotes),

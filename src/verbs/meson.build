@@ -21,6 +21,7 @@ verbs_lib = static_library(
         'import.c',
         'init.c',
         'lock.c',
+        'moments.c',
         'net/ask.c',
         'net/ensemble.c',
         'net/link.c',

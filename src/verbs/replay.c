@@ -3,54 +3,31 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 
 #include "adapters/uv/uv_env.h"
 #include "backup/timestamp.h"
 #include "format/loading.h"
 #include "verbs/files/directory.h"
+#include "verbs/moments.h"
 #include "verbs/progress.h"
 #include "verbs/usage.h"
 
 bool replay_is_wanted(const struct options_restore *o)
 {
-    struct stat st;
     return o->until != NULL || o->lists || o->follows || o->promotes ||
-           (o->files.count == 1 && o->catalog_from == NULL && stat(o->files.path[0], &st) == 0 &&
-            S_ISDIR(st.st_mode));
+           (o->files.count == 1 && o->catalog_from == NULL &&
+            moments_is_directory(o->files.path[0]));
 }
 
-/* This goes by the names alone, so it is quick and needs no key. */
-static enum status list_moments(struct backup_directory *d, struct error *error)
+static void print_moment(struct backup_file name)
 {
-    struct backup_listing listing = {0};
-    uint64_t reached = 0;
-    size_t stranded = 0;
-    enum status s = backup_directory_list(d, &listing, error);
-    for (size_t i = 0; s == STATUS_OK && i < listing.count; i++) {
-        const struct backup_file *f = &listing.files[i];
-        if (i + 1 < listing.count && f[1].sequence == f->sequence && f[1].time_ms == f->time_ms) {
-            continue;
-        }
-        if (!f->is_delta || (reached > 0 && f->sequence <= reached + 1)) {
-            (void)printf("%s  %s\n", timestamp_text(f->time_ms).text, backup_file_name(*f).text);
-            reached = f->sequence;
-            stranded = 0;
-        } else if (stranded++ == 0) {
-            (void)fflush(stdout);
-            usage_warn(
-                "the file before %s is missing, so there is no moment until the next full backup",
-                backup_file_name(*f).text);
-        }
-    }
-    backup_listing_deinit(&listing);
-    if (s == STATUS_OK && reached == 0) {
-        return error_set(error,
-                         STATUS_NOT_FOUND,
-                         "%s has no full backup of `dougong backup --follow`",
-                         d->name);
-    }
-    return s;
+    (void)printf("%s  %s\n", timestamp_text(name.time_ms).text, backup_file_name(name).text);
+}
+
+static enum status list_moments(const struct replay_options *o, struct error *error)
+{
+    struct timeline_review review = {.may_lack_key = true, .on_moment = print_moment};
+    return moments_review(o->directory, o->secret, &review, error);
 }
 
 /* The cluster drops a delta that is half sent, so there is nothing to finish. */
@@ -123,18 +100,19 @@ enum status replay_run(const struct options_restore *o,
     }
     if (o->files.count > 0) {
         s = directory_open(o->files.path[0], DIRECTORY_READ, &options.directory, &link->error);
+        s = s == STATUS_OK ? moments_check_until(options.directory, o->until, &link->error) : s;
     }
     if (s != STATUS_OK && o->promotes && o->accepts_loss) {
         progress_note(link->error.text);
     } else if (s != STATUS_OK) {
+        directory_close(options.directory);
         return o->promotes ? error_advise(&link->error, s, REPLAY_WITHOUT_FILES) : s;
     }
     options.held_files_max = uv_raise_file_limit();
     struct replay *r = replay_create(link, &options);
     if (o->lists) {
         ensure(options.directory != NULL);
-        s = o->until != NULL ? replay_check(r, until_ms)
-                             : list_moments(options.directory, &link->error);
+        s = o->until != NULL ? replay_check(r, until_ms) : list_moments(&options, &link->error);
     } else if (o->follows) {
         s = follow(r, link);
     } else if (o->promotes) {

@@ -5,10 +5,15 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "adapters/uv/uv_env.h"
 #include "backup/settings.h"
+#include "backup/timestamp.h"
 #include "base/escape.h"
+#include "base/list.h"
 #include "base/mem.h"
+#include "verbs/files/directory.h"
 #include "verbs/files/input.h"
+#include "verbs/moments.h"
 #include "verbs/progress.h"
 #include "verbs/usage.h"
 
@@ -17,8 +22,17 @@ struct file {
     struct file *base;
     uint8_t id[BACKUP_ID_BYTES];
     uint8_t base_id[BACKUP_ID_BYTES];
+    struct backup_file name; /* Its sequence is 0 unless it is a sound file of `backup --follow`. */
     bool is_incremental;
     bool is_base;
+};
+
+struct files {
+    struct backup_directory port; /* It shows those with a sequence, for reading only. */
+    struct backup_key_cache keys;
+    struct bytes secret;
+    struct file *at;
+    size_t count;
 };
 
 static void print_doubts(FILE *to, const struct doubts *doubts)
@@ -149,13 +163,13 @@ static void print_contents(const struct backup_reader *r, uint64_t file_bytes)
            progress_size(c->bytes).text);
 }
 
-static enum status check_file(struct file *f, struct bytes secret, struct error *error)
+static enum status check_file(struct files *all, struct file *f, struct error *error)
 {
     struct backup_source *source = input_source(f->input);
     struct backup_reader *r = NULL;
     struct input_progress progress = {0};
     input_watch(f->input, &progress);
-    enum status s = backup_reader_open(source, secret, &r, error);
+    enum status s = backup_reader_open_cached(source, all->secret, &all->keys, &r, error);
     if (s == STATUS_OK) {
         s = backup_reader_finish(r, error);
     }
@@ -165,10 +179,13 @@ static enum status check_file(struct file *f, struct bytes secret, struct error 
         const struct backup_manifest *m = backup_reader_manifest(r);
         memcpy(f->id, m->id, sizeof f->id);
         memcpy(f->base_id, m->base, sizeof f->base_id);
+        if (!backup_file_parse_path(source->name, &f->name)) {
+            f->name = backup_file_of(m);
+        }
         f->is_incremental = backup_manifest_is_incremental(m);
         printf("%s: OK%s%s\n",
                source->name,
-               secret.size > 0 ? ", encrypted and authentic" : "",
+               all->secret.size > 0 ? ", encrypted and authentic" : "",
                m->is_partial ? ", but partial" : "");
         print_manifest(m);
         print_contents(r, input_size(f->input));
@@ -203,6 +220,101 @@ static enum status check_chain(const struct file *tip, struct bytes secret, stru
     return s;
 }
 
+/* ---- deltas ---------------------------------------------------------------------------------- */
+
+static enum status list_named(struct backup_directory *d, struct buf *names, struct error *error)
+{
+    const struct files *all = container_of(d, struct files, port);
+    (void)error;
+    for (size_t i = 0; i < all->count; i++) {
+        struct backup_file_name name = backup_file_name(all->at[i].name);
+        buf_append(names, name.text, strlen(name.text) + 1);
+    }
+    return STATUS_OK;
+}
+
+static enum status open_named(struct backup_directory *d,
+                              const char *name,
+                              struct backup_source **out_source,
+                              struct error *error)
+{
+    const struct files *all = container_of(d, struct files, port);
+    for (size_t i = 0; i < all->count; i++) {
+        if (strcmp(backup_file_name(all->at[i].name).text, name) == 0) {
+            *out_source = input_source(all->at[i].input);
+            return STATUS_OK;
+        }
+    }
+    return error_set(error, STATUS_NOT_FOUND, "%s was not named", name);
+}
+
+static void keep_open(struct backup_directory *d, struct backup_source *source)
+{
+    (void)d;
+    (void)source;
+}
+
+static enum status check_moments(struct files *all, struct backup_directory *d, struct error *error)
+{
+    struct timeline_review review = {.trusts_contents = d == &all->port};
+    enum status s = moments_review(d, all->secret, &review, error);
+    if (s == STATUS_OK) {
+        printf("%s: OK, with %zu moment%s from %s to %s\n",
+               d->name,
+               review.moments,
+               review.moments == 1 ? "" : "s",
+               timestamp_text(review.first.time_ms).text,
+               timestamp_text(review.last.time_ms).text);
+    }
+    return s;
+}
+
+static enum status check_directory(struct files *all, const char *path, struct error *error)
+{
+    struct backup_directory *d = NULL;
+    enum status s = directory_open(path, DIRECTORY_READ, &d, error);
+    s = s == STATUS_OK ? check_moments(all, d, error) : s;
+    directory_close(d);
+    return s;
+}
+
+static enum status check_lone_delta(const char *path, struct bytes secret, struct error *error)
+{
+    struct moment_files moment;
+    if (!backup_file_parse_path(path, &(struct backup_file){0})) {
+        return error_set(error,
+                         STATUS_INCOMPLETE,
+                         "a delta alone cannot be restored; name its directory");
+    }
+    enum status s = moment_files_open(&moment, path, NULL, secret, error);
+    if (s == STATUS_OK) {
+        printf("%s: its chain of %zu files is complete\n", path, moment.timeline.path_count);
+    }
+    moment_files_close(&moment);
+    return s;
+}
+
+/* ---- the whole ------------------------------------------------------------------------------- */
+
+static enum status check_path(struct files *all,
+                              struct file *f,
+                              const char *path,
+                              struct error *error)
+{
+    if (moments_is_directory(path)) {
+        return check_directory(all, path, error);
+    }
+    enum status s = input_open(path, all->count > 1 ? INPUT_AGAIN : INPUT_ONCE, &f->input, error);
+    s = s == STATUS_OK ? check_file(all, f, error) : s;
+    if (s != STATUS_OK || all->count > 1) {
+        return s;
+    }
+    if (f->is_incremental) {
+        printf("its base was not checked, and a restore needs it; name the whole chain\n");
+    }
+    return f->name.is_delta ? check_lone_delta(path, all->secret, error) : STATUS_OK;
+}
+
 static bool report(enum status s, const struct error *error)
 {
     (void)fflush(stdout);
@@ -212,15 +324,25 @@ static bool report(enum status s, const struct error *error)
 int verify_run(const char *const *paths, size_t count, struct bytes secret)
 {
     struct file *files = mem_alloc_zero(count * sizeof *files);
+    struct files all = {
+        .port = {.list = list_named,
+                 .open = open_named,
+                 .close = keep_open,
+                 .name = "the list of files"},
+        .secret = secret,
+        .at = files,
+        .count = count,
+    };
     struct error error;
     bool is_good = true;
+    bool has_deltas = false;
+    (void)uv_raise_file_limit();
     for (size_t i = 0; i < count; i++) {
-        enum status s =
-            input_open(paths[i], count > 1 ? INPUT_AGAIN : INPUT_ONCE, &files[i].input, &error);
-        if (s == STATUS_OK) {
-            s = check_file(&files[i], secret, &error);
-        }
-        is_good &= report(s, &error);
+        is_good &= report(check_path(&all, &files[i], paths[i], &error), &error);
+        has_deltas |= files[i].name.is_delta;
+    }
+    if (has_deltas && count > 1) {
+        is_good &= report(check_moments(&all, &all.port, &error), &error);
     }
     find_bases(files, count);
     for (size_t i = 0; i < count && count > 1; i++) {

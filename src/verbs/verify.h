@@ -7,8 +7,9 @@
 #include "backup/chain.h"
 
 /*
- * Checks each file and prints what it holds. If there are several, each incremental one must also
- * find all its values in its bases among them. Returns the exit status.
+ * Checks each file and prints what it holds. If there are several, each incremental one and each
+ * delta must also find its bases among them. A directory is checked as a whole, and a lone delta
+ * with the files beside it. Returns the exit status.
  */
 int verify_run(const char *const *paths, size_t count, struct bytes secret);
 /* Prints what a partial backup lacks, and its keys in doubt. */

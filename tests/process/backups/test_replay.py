@@ -203,7 +203,7 @@ def test_bad_files_are_refused_or_awaited() -> None:
         check_says(node.verb("restore", source.folder, "--flush", status=1), file.name, text)
     file.unlink()
     check_says(node.verb("restore", source.folder, "--flush", status=1), f"{file.name} is missing")
-    check_says(node.verb("restore", source.folder, "--list"), "is missing")
+    check_says(node.verb("restore", source.folder, "--list", status=1), "is missing")
     check_says(node.verb("restore", "--promote", status=1), "no standby")
     check_eq(node.call("GET", "k"), b"own", "the cluster's key")
     with standby(node, source.folder, "--flush") as tool:

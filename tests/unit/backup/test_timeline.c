@@ -103,6 +103,46 @@ TEST(an_earlier_moment_does_not_stand_in_for_a_missing_one)
     end();
 }
 
+static void ignore_fault(const struct error *fault)
+{
+    (void)fault;
+}
+
+static void check_review(size_t moments, size_t faults)
+{
+    struct timeline_review review = {.on_fault = ignore_fault};
+    timeline_review(&t, &review);
+    CHECK_EQ(review.moments, moments);
+    CHECK_EQ(review.faults, faults);
+    end();
+}
+
+TEST(a_review_finds_each_moment_and_each_fault_once)
+{
+    static const struct {
+        const char *cuts;
+        size_t moments;
+        size_t faults;
+    } cases[] = {{"FDBDFE", 6, 0},
+                 {"--BD", 2, 0},
+                 {"F-F-BD", 4, 0},
+                 {"-DD", 0, 1},
+                 {"F-DDBD", 3, 1},
+                 {"FD-B", 3, 1}};
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        begin(cases[i].cuts);
+        check_review(cases[i].moments, cases[i].faults);
+    }
+    struct backup_manifest m = cut(3, true);
+    begin("FD-D");
+    put(m, "")->size--;
+    check_review(2, 1);
+    m.base[1] = 1;
+    begin("FD-D");
+    put(m, "");
+    check_review(2, 1);
+}
+
 TEST(a_foreign_delta_with_the_right_name_is_refused)
 {
     struct timeline_file f;
