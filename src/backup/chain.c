@@ -9,6 +9,8 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/codec.h"
+#include "base/crc.h"
 #include "base/mem.h"
 #include "keyspace/bands.h"
 #include "keyspace/tree/tree.h"
@@ -25,7 +27,7 @@ struct file {
     struct file *base;
     struct backup_record record; /* the last one that was read, except for pages */
     uint32_t position;           /* of that record */
-    bool is_ahead;               /* A tip's record waits for a later stretch. */
+    bool is_ahead;               /* A tip's record waits for its turn. */
     bool is_base;
 };
 
@@ -34,6 +36,8 @@ struct backup_chain {
     struct file *catalog_owner;
     bool is_catalog_chosen; /* by the operator */
     struct file *owners[SLOT_COUNT];
+    const bool *lost;    /* NULL unless it fills slots */
+    struct file *filler; /* It is a tip, but owns nothing. */
     struct pass {
         struct file *owner; /* of the stretch, or NULL */
         uint32_t first;     /* its positions */
@@ -44,6 +48,7 @@ struct backup_chain {
         uint64_t counted_bytes;
         uint64_t largest_bytes;
         struct backup_counts counts;
+        struct backup_counts filled;
     } pass;
     size_t count;
     struct file files[]; /* in the order of their ids */
@@ -88,7 +93,35 @@ static enum status find_base(struct backup_chain *c, struct file *f, struct erro
                      backup_id_text(f->manifest->base).text);
 }
 
-/* The files that are whole must form one line, from a tip down to a full backup. */
+/* Counters tell which of the two tips is earlier, as time may have been set back. */
+static enum status find_filler(struct backup_chain *c, struct error *error)
+{
+    uint64_t lowest = UINT64_MAX;
+    size_t tips = 0;
+    uint16_t slot = 0;
+    while (slot + 1u < SLOT_COUNT && !c->lost[slot]) {
+        slot++;
+    }
+    for (struct file *f = c->files; f < c->files + c->count; f++) {
+        if (f->is_base || !backup_manifest_is_whole(f->manifest)) {
+            continue;
+        }
+        tips++;
+        uint64_t operations = backup_manifest_range(f->manifest, slot)->operations;
+        if (operations < lowest) {
+            lowest = operations;
+            c->filler = f;
+        }
+    }
+    return tips == 2 ? STATUS_OK
+                     : error_set(error,
+                                 STATUS_INVALID,
+                                 "--fill-slots needs a full backup from after the recovery, and "
+                                 "one backup or moment from before the loss");
+}
+
+/* The files that are whole must form one line, from a tip down to a full backup. A filler has its
+ * own. */
 static enum status check_line(const struct backup_chain *c, struct error *error)
 {
     const struct file *tip = NULL;
@@ -98,7 +131,7 @@ static enum status check_line(const struct backup_chain *c, struct error *error)
             continue;
         }
         unvisited++;
-        if (f->is_base) {
+        if (f->is_base || f == c->filler) {
             continue;
         }
         if (tip != NULL) {
@@ -106,11 +139,16 @@ static enum status check_line(const struct backup_chain *c, struct error *error)
         }
         tip = f;
     }
+    for (const struct file *f = c->filler; f != NULL && unvisited > 0; f = f->base) {
+        unvisited--;
+    }
     for (; tip != NULL && unvisited > 0; tip = tip->base) {
         unvisited--;
     }
     if (tip != NULL || unvisited > 0) {
-        return error_set(error, STATUS_INVALID, "the bases of these backups form a cycle");
+        return error_set(error,
+                         STATUS_INVALID,
+                         "the bases of these backups form a cycle or a fork");
     }
     return STATUS_OK;
 }
@@ -131,7 +169,8 @@ static enum status link_files(struct backup_chain *c, struct error *error)
             return STATUS_INVALID;
         }
     }
-    return check_line(c, error);
+    enum status s = c->lost != NULL ? find_filler(c, error) : STATUS_OK;
+    return s == STATUS_OK ? check_line(c, error) : s;
 }
 
 /*
@@ -177,7 +216,7 @@ static void give_catalog(struct backup_chain *c, struct file *f)
 static const char *find_rival(const struct backup_chain *c)
 {
     for (const struct file *f = c->files; f < c->files + c->count && !c->is_catalog_chosen; f++) {
-        if (!f->is_base && f->manifest->has_catalog &&
+        if (!f->is_base && f != c->filler && f->manifest->has_catalog &&
             backup_reader_counts(f->reader)->catalog_crc != c->pass.counts.catalog_crc &&
             !is_as_new(c->catalog_owner->manifest, f->manifest)) {
             return f->name;
@@ -228,6 +267,9 @@ static void summarize(struct backup_summary *sum, const struct backup_manifest *
     memcpy(sum->cluster, m->cluster, sizeof sum->cluster);
     sum->is_rescued |= m->is_rescued;
     sum->is_partial |= m->is_partial;
+    if (!backup_manifest_is_whole(m)) {
+        sum->loss_ms = MAX(sum->loss_ms, m->time_ms);
+    }
     sum->doubts += m->doubts.count;
     sum->level = (uint8_t)MAX(sum->level, m->level);
     for (uint32_t i = 0; i < m->range_count; i++) {
@@ -258,7 +300,11 @@ static enum status complete(struct backup_chain *c,
     c->summary.missing_slots = SLOT_COUNT;
     for (struct file *f = c->files; f < c->files + c->count; f++) {
         summarize(&c->summary, f->manifest);
-        if (!f->is_base) {
+        if (f == c->filler) {
+            /* Other slots make it another load. */
+            put_u64_le(c->summary.id, get_u64_le(c->summary.id) ^ crc32c(0, c->lost, SLOT_COUNT));
+            c->summary.filler_file = f->name;
+        } else if (!f->is_base) {
             claim(c, f);
             c->summary.settings.event_flags |= f->manifest->settings.event_flags;
         }
@@ -275,14 +321,28 @@ enum status backup_chain_open(struct backup_source *const *sources,
                               struct backup_chain **out_chain,
                               struct error *error)
 {
+    return backup_chain_open_filling(sources, count, secret, NULL, out_chain, error);
+}
+
+enum status backup_chain_open_filling(struct backup_source *const *sources,
+                                      size_t count,
+                                      struct bytes secret,
+                                      const bool *lost,
+                                      struct backup_chain **out_chain,
+                                      struct error *error)
+{
     ensure(count > 0 && count <= BACKUP_CHAIN_FILES_MAX);
     struct backup_chain *c = mem_alloc_zero(sizeof *c + count * sizeof c->files[0]);
     c->count = count;
+    c->lost = lost;
     enum status s = STATUS_OK;
     for (size_t i = 0; i < count && s == STATUS_OK; i++) {
         struct file *f = &c->files[i];
         f->name = sources[i]->name;
-        s = backup_reader_open(sources[i], secret, &f->reader, error);
+        s = backup_reader_open(sources[i],
+                               sources[i]->is_own ? (struct bytes){0} : secret,
+                               &f->reader,
+                               error);
         f->manifest = s == STATUS_OK ? backup_reader_manifest(f->reader) : NULL;
         if (s == STATUS_OK && f->manifest->is_delta) {
             s = error_set(error,
@@ -365,7 +425,8 @@ static uint32_t end_of_stretch(const struct backup_chain *c, uint32_t first)
         return SLOT_COUNT;
     }
     uint32_t end = first + 1;
-    while (end < SLOT_COUNT && c->owners[end] == c->owners[first]) {
+    while (end < SLOT_COUNT && c->owners[end] == c->owners[first] &&
+           (c->lost == NULL || c->lost[end] == c->lost[first])) {
         end++;
     }
     return end;
@@ -436,10 +497,9 @@ static enum status seek_base(const struct file *f, struct error *error)
     return STATUS_OK;
 }
 
-/* Brings the stretch's owner to its next record there. Returns NOT_FOUND if there is none. */
-static enum status step_in_stretch(struct pass *p, struct error *error)
+/* Brings a tip, which may be NULL, to its next record in the stretch, or returns NOT_FOUND. */
+static enum status look_ahead(const struct pass *p, struct file *f, struct error *error)
 {
-    struct file *f = p->owner;
     if (f == NULL) {
         return STATUS_NOT_FOUND;
     }
@@ -450,8 +510,45 @@ static enum status step_in_stretch(struct pass *p, struct error *error)
         }
         f->is_ahead = true;
     }
-    f->is_ahead = f->position >= p->end;
-    return f->is_ahead ? STATUS_NOT_FOUND : STATUS_OK;
+    return f->position >= p->end ? STATUS_NOT_FOUND : STATUS_OK;
+}
+
+/* Lets the filler lend, if its record goes before the owner's or replaces it. */
+static void weigh_filler(struct pass *p, struct file *filler)
+{
+    /* Znodes count their children, so two trees cannot be mixed. */
+    if (filler->record.key.database == DATABASE_ZNODES) {
+        p->owner = p->lender = NULL;
+    }
+    int order = p->lender != NULL ? compare_records(filler, p->lender) : -1;
+    if (order == 0) {
+        filler->is_ahead = p->lender->is_ahead = false;
+    }
+    if (order < 0 ||
+        (order == 0 && filler->record.object.version > p->lender->record.object.version)) {
+        p->lender = filler;
+        backup_counts_add(&p->filled, &filler->record, 0);
+    }
+}
+
+/* Makes the tip with the stretch's next record the lender. Returns NOT_FOUND if there is none. */
+static enum status step_in_stretch(struct backup_chain *c, struct error *error)
+{
+    struct pass *p = &c->pass;
+    enum status s = look_ahead(p, p->owner, error);
+    p->lender = s == STATUS_OK ? p->owner : NULL;
+    if ((s == STATUS_OK || s == STATUS_NOT_FOUND) && c->filler != NULL &&
+        p->first >= POSITION_KEYS && c->lost[(p->first - POSITION_KEYS) % SLOT_COUNT]) {
+        s = look_ahead(p, c->filler, error);
+        if (s == STATUS_OK) {
+            weigh_filler(p, c->filler);
+        }
+    }
+    if (p->lender == NULL) {
+        return s;
+    }
+    p->lender->is_ahead = false;
+    return s == STATUS_NOT_FOUND ? STATUS_OK : s;
 }
 
 /* Only its trailer proves a file, so each is read to its end, whether that is needed or not. */
@@ -464,6 +561,7 @@ static enum status end_pass(struct backup_chain *c, struct error *error)
         }
     }
     c->summary.counts = c->pass.counts;
+    c->summary.filled = c->pass.filled;
     c->summary.counted_bytes = c->pass.counted_bytes;
     c->summary.largest_bytes = c->pass.largest_bytes;
     c->summary.catalog_rival = find_rival(c);
@@ -478,7 +576,7 @@ static enum status find_lender(struct backup_chain *c, struct error *error)
         backup_reader_release(p->lender->reader);
     }
     enum status s = STATUS_OK;
-    while ((s = step_in_stretch(p, error)) == STATUS_NOT_FOUND) {
+    while ((s = step_in_stretch(c, error)) == STATUS_NOT_FOUND) {
         if (p->end == POSITION_END) {
             return end_pass(c, error);
         }
@@ -487,7 +585,6 @@ static enum status find_lender(struct backup_chain *c, struct error *error)
         p->first = p->end;
         p->end += end_of_stretch(c, slot) - slot;
     }
-    p->lender = p->owner;
     while (s == STATUS_OK && p->lender->record.kind == BACKUP_UNCHANGED) {
         s = seek_base(p->lender, error);
         p->lender = p->lender->base;

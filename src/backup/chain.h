@@ -25,18 +25,21 @@ struct backup_summary {
     uint64_t operations;
     uint64_t time_ms;
     uint8_t level;
-    bool is_rescued; /* One of the files is. */
-    bool is_partial; /* likewise */
-    uint64_t doubts; /* of all files */
+    bool is_rescued;         /* One of the files is. */
+    bool is_partial;         /* likewise */
+    uint64_t doubts;         /* of all files */
+    uint64_t loss_ms;        /* the time of the latest rescued or partial file, or 0 */
+    const char *filler_file; /* the older backup of backup_chain_open_filling, or NULL */
     bool has_catalog;
     const char *catalog_file; /* the name of its source */
     struct backup_settings settings;
     uint32_t missing_slots; /* No file has them. */
     /* The rest is known once a pass has reached the end. */
     struct backup_counts counts;
-    uint64_t counted_bytes;   /* as maxmemory will count the keys */
-    uint64_t largest_bytes;   /* of the record of a key or of a page */
-    uint64_t expiring_hashes; /* those that have fields with an expiry */
+    struct backup_counts filled; /* those of them that are the filler's */
+    uint64_t counted_bytes;      /* as maxmemory will count the keys */
+    uint64_t largest_bytes;      /* of the record of a key or of a page */
+    uint64_t expiring_hashes;    /* those that have fields with an expiry */
     const char
         *catalog_rival; /* This file has other users or libraries, which may be newer; or NULL. */
 };
@@ -49,6 +52,17 @@ MUST_CHECK enum status backup_chain_open(struct backup_source *const *sources,
                                          struct bytes secret,
                                          struct backup_chain **out_chain,
                                          struct error *error);
+/*
+ * Does the same for a cluster that has gone on after it lost keys in the slots i with `lost[i]`.
+ * The files are a backup from after that, and one from before: the *filler*. In those slots each
+ * key comes from the one that has its higher version (FILE-8). `lost` must outlive the chain.
+ */
+MUST_CHECK enum status backup_chain_open_filling(struct backup_source *const *sources,
+                                                 size_t count,
+                                                 struct bytes secret,
+                                                 const bool *lost,
+                                                 struct backup_chain **out_chain,
+                                                 struct error *error);
 /* Does the same for one file. This may be a delta, whose records then come as they are. */
 MUST_CHECK enum status backup_chain_open_one(struct backup_source *source,
                                              struct bytes secret,

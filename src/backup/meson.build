@@ -8,6 +8,7 @@ backup_lib = static_library(
         'directory.c',
         'directory_memory.c',
         'feed.c',
+        'flatten.c',
         'flush.c',
         'follow.c',
         'frames.c',

@@ -22,6 +22,7 @@ struct backup_source {
                         struct error *error);
     const char *name; /* The caller of `read` adds it to errors. */
     bool is_device;   /* Other bytes may follow those that were written. */
+    bool is_own; /* This process has written it, as a plain file whatever the key of the others. */
 };
 
 /* A file in memory. Its sink returns NO_SPACE beyond bytes.size_max. */

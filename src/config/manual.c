@@ -336,7 +336,8 @@ static const struct verb verbs[] = {
         .about =
             "checks a full backup and the incremental ones behind it, and fills an empty\n"
             "cluster of any size from them. If it is interrupted, run it again. From a DIR of\n"
-            "`dougong backup --follow` it restores any moment, or keeps a standby.\n",
+            "`dougong backup --follow` it restores any moment, or keeps a standby. Beside a\n"
+            "partial or rescued FILE, that moment fills the lost slots.\n",
         .options = options_restore_table,
     },
     {
@@ -362,7 +363,7 @@ static const struct verb verbs[] = {
         .usage = " BACKUP... FILE.rdb [options]",
         .summary = "turns a backup into a dump that Redis loads",
         .about = "turns a full backup and the incremental ones behind it into a dump that Redis\n"
-                 "loads. It needs no cluster.\n",
+                 "loads. It needs no cluster. A BACKUP may be a directory of deltas.\n",
         .options = options_export_table,
     },
     {

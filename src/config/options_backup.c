@@ -1,5 +1,7 @@
 #include "config/options_backup.h"
 
+#include <stdlib.h>
+
 #include "config/amount.h"
 #include "config/options_access.h"
 #include "config/parser.h"
@@ -102,15 +104,49 @@ static enum status check_replay(const struct parser *p,
     return STATUS_OK;
 }
 
+/* Returns OPTIONS_SLOTS if the text does not begin with a slot. */
+static size_t take_slot(const char **at)
+{
+    size_t digits = strspn(*at, "0123456789");
+    size_t slot = digits > 0 ? strtoul(*at, NULL, 10) : OPTIONS_SLOTS;
+    *at += digits;
+    return MIN(slot, OPTIONS_SLOTS);
+}
+
+static enum status settle_lost(struct options_restore *o, struct error *error)
+{
+    const char *at = o->fill_slots;
+    if (o->files.count < 2) {
+        return options_refuse(error,
+                              "--fill-slots needs a newer backup, and an older one or a DIR");
+    }
+    do {
+        size_t first = take_slot(&at);
+        size_t last = first;
+        if (*at == '-') {
+            at++;
+            last = take_slot(&at);
+        }
+        if (first > last || last == OPTIONS_SLOTS || (*at != ',' && *at != '\0')) {
+            return options_refuse(error,
+                                  "--fill-slots %s: say ranges such as 0-4095,12288-16383",
+                                  o->fill_slots);
+        }
+        memset(&o->is_lost[first], true, last - first + 1);
+    } while (*at++ == ',');
+    return STATUS_OK;
+}
+
 enum status options_parse_restore(struct command_line *line, struct options_restore *o)
 {
     *o = (struct options_restore){0};
     struct parser p = {.table = options_restore_table, .to = o, .out_paths = &o->files};
     enum status s = parser_run(&p, line);
+    s = s == STATUS_OK && o->fill_slots != NULL ? settle_lost(o, &line->error) : s;
     if (s != STATUS_OK) {
         return s;
     }
-    if (o->until != NULL || o->lists || o->follows || o->promotes) {
+    if ((o->until != NULL && o->files.count < 2) || o->lists || o->follows || o->promotes) {
         s = check_replay(&p, o, &line->error);
         return s == STATUS_OK ? options_settle_access(&o->access, &line->error) : s;
     }

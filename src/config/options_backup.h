@@ -8,6 +8,7 @@
 #include "config/options.h"
 
 #define OPTIONS_PATHS_MAX 1024u
+#define OPTIONS_SLOTS 16384u
 #define OPTIONS_SOURCE_AUTH_VARIABLE "DOUGONG_SOURCE_AUTH"
 
 struct options_paths {
@@ -39,7 +40,9 @@ struct options_restore {
     const char *key_file;
     const char *catalog_from;
     const char *until;
-    uint64_t token_floor; /* 0 if not given */
+    const char *fill_slots;
+    bool is_lost[OPTIONS_SLOTS]; /* by that text */
+    uint64_t token_floor;        /* 0 if not given */
     uint32_t lock_delay_ms;
     bool accepts_loss;
     bool keeps_settings;
@@ -91,6 +94,7 @@ struct options_import {
 struct options_export {
     struct options_paths backups;
     const char *field_expiry; /* NULL if not given */
+    const char *until;        /* likewise */
     const char *file;
     const char *key_file;
     bool has_new_listpacks;

@@ -180,6 +180,9 @@ const struct option options_restore_table[] = {
              "after a rehearsal. The backup's users replace the cluster's."},
     {"--keep-settings", NULL, OPTION_FLAG, offsetof(struct options_restore, keeps_settings),
      .help = "leave the cluster its own settings, such as maxmemory, instead of the backup's."},
+    {"--fill-slots", "RANGES", OPTION_TEXT, offsetof(struct options_restore, fill_slots),
+     .help = "after `dougong recover`: restore the newer of two backups, and add the keys that\n"
+             "the older one or DIR has in these slots, such as 0-4095,12288-16383."},
     {"--catalog-from", "FILE", OPTION_TEXT, offsetof(struct options_restore, catalog_from),
      .help = "which of the files gives the users, functions and scripts. Default: the one\n"
              "with their newest state."},
@@ -272,6 +275,9 @@ const struct option options_import_table[] = {
 };
 
 const struct option options_export_table[] = {
+    {"--until", "WHEN", OPTION_TEXT, offsetof(struct options_export, until),
+     .help = "export the last moment of a directory up to this time, as `dougong restore` does.\n"
+             "Default: the latest."},
     {"--field-expiry", "FORM", OPTION_TEXT, offsetof(struct options_export, field_expiry),
      .help = "how to write fields of hashes that expire, if there are any: `redis` for Redis 7.4\n"
              "and later, `valkey` for Valkey 9 and later, or `drop` for older ones, where the\n"

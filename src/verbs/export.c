@@ -7,9 +7,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "backup/timestamp.h"
 #include "base/list.h"
 #include "config/options_backup.h"
-#include "verbs/files/input.h"
+#include "verbs/chain.h"
 #include "verbs/files/key_file.h"
 #include "verbs/files/output.h"
 #include "verbs/files/temporary.h"
@@ -115,7 +116,8 @@ static enum status open_files(struct job *j, struct error *error)
     if (output_replaces(j->output, o->key_file)) {
         return error_set(error, STATUS_EXISTS, "%s is the key; name another file", o->file);
     }
-    return input_chain_open(&j->inputs, o->backups.path, o->backups.count, j->key.secret, error);
+    j->inputs = (struct input_chain){.secret = j->key.secret, .until = o->until};
+    return input_chain_open(&j->inputs, o->backups.path, o->backups.count, error);
 }
 
 static void print_count(const char *what, uint64_t count)
@@ -199,6 +201,8 @@ int export_run(struct command_line *line)
     struct job j = {.port = {write_scratch, read_scratch, drop_scratch, show_progress},
                     .scratch.fd = -1};
     if (options_parse_export(line, &j.options) != STATUS_OK ||
+        (j.options.until != NULL &&
+         timestamp_parse(j.options.until, &(uint64_t){0}, &line->error) != STATUS_OK) ||
         choose_dialect(&j, &line->error) != STATUS_OK ||
         key_file_read(&j.key, j.options.key_file, &line->error) != STATUS_OK) {
         return usage_refuse(&line->error);

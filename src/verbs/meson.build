@@ -4,6 +4,7 @@ verbs_lib = static_library(
     files(
         'backup.c',
         'cert.c',
+        'chain.c',
         'copies.c',
         'core_dumps.c',
         'doctor.c',
@@ -17,6 +18,7 @@ verbs_lib = static_library(
         'files/password.c',
         'files/temporary.c',
         'files/tls_files.c',
+        'flatten.c',
         'guard.c',
         'import.c',
         'init.c',

@@ -131,7 +131,7 @@ static enum status repeat_until(struct recovery *r, const char *mode, const char
     return s;
 }
 
-static void announce_group(struct bytes *rest)
+static void announce_group(struct bytes *rest, struct buf *slots)
 {
     int64_t group = take_field(rest).integer;
     int64_t first = take_field(rest).integer;
@@ -148,6 +148,7 @@ static void announce_group(struct bytes *rest)
     }
     if (end > 0) {
         (void)printf("group %" PRId64 ", slots %" PRId64 "-%" PRId64, group, first, end - 1);
+        buf_printf(slots, "%s%" PRId64 "-%" PRId64, slots->size > 0 ? "," : "", first, end - 1);
     } else {
         (void)printf("group %" PRId64 ", users, scripts and settings", group);
     }
@@ -167,15 +168,44 @@ static void announce_group(struct bytes *rest)
     (void)putchar('\n');
 }
 
+/* No delta is written while a group lacks its majority, so the last one up to now precedes the
+ * loss. */
+static void name_other_copies(struct bytes slots)
+{
+    char now[sizeof "2027-01-01T00:00:00Z"] = "";
+    struct tm parts;
+    if (gmtime_r(&(time_t){time(NULL)}, &parts) != NULL) {
+        (void)strftime(now, sizeof now, "%FT%TZ", &parts);
+    }
+    (void)printf("the deltas of `dougong backup --follow DIR`, a backup or a standby may have what "
+                 "is lost.\n"
+                 "To bring it into a new cluster instead of this recovery:\n"
+                 "  dougong backup rest.dgb --partial\n"
+                 "  dougong restore rest.dgb DIR --connect NEW\n"
+                 "or after this recovery:\n"
+                 "  dougong backup now.dgb\n"
+                 "  dougong restore now.dgb DIR --until %s --fill-slots %.*s --connect NEW\n"
+                 "a standby keeps its keys, and waits for `dougong restore --accept-loss` with "
+                 "--promote or --follow\n",
+                 now,
+                 (int)slots.size,
+                 (const char *)slots.data);
+}
+
 static void announce(struct recovery *r)
 {
+    struct buf slots = buf_empty(BUF_UNBOUNDED);
     struct resp_value row;
     while (r->asker.rest.size > 0 && resp_value_read(&r->asker.rest, &row) == STATUS_OK) {
-        announce_group(&r->asker.rest);
+        announce_group(&r->asker.rest, &slots);
     }
     (void)puts(r->group_count > 0 ? "a transaction that was open then, or came later, may be left "
                                     "half done; all other groups lose nothing"
                                   : "no group lacks its majority any more");
+    if (slots.size > 0) {
+        name_other_copies(buf_bytes(&slots));
+    }
+    buf_deinit(&slots);
     (void)fflush(stdout);
 }
 

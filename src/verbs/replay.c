@@ -14,9 +14,9 @@
 
 bool replay_is_wanted(const struct options_restore *o)
 {
-    return o->until != NULL || o->lists || o->follows || o->promotes ||
+    return o->lists || o->follows || o->promotes ||
            (o->files.count == 1 && o->catalog_from == NULL &&
-            moments_is_directory(o->files.path[0]));
+            (o->until != NULL || moments_is_directory(o->files.path[0])));
 }
 
 static void print_moment(struct backup_file name)

@@ -7,7 +7,7 @@
 #include "backup/timestamp.h"
 #include "config/options_backup.h"
 #include "migrate/zookeeper/copy.h"
-#include "verbs/files/input.h"
+#include "verbs/chain.h"
 #include "verbs/files/key_file.h"
 #include "verbs/net/link.h"
 #include "verbs/progress.h"
@@ -15,6 +15,8 @@
 #include "verbs/usage.h"
 #include "verbs/verbs.h"
 #include "verbs/verify.h"
+
+_Static_assert(OPTIONS_SLOTS == SLOT_COUNT, "the chain takes the options' lost slots");
 
 static void report(const struct backup_summary *summary,
                    const struct restore_options *options,
@@ -50,6 +52,24 @@ static void report(const struct backup_summary *summary,
     }
 }
 
+static enum status announce_filling(const struct backup_summary *summary, struct error *error)
+{
+    if (summary->filled.records[BACKUP_OBJECT] + summary->filled.records[BACKUP_UNCHANGED] == 0) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "%s has nothing in these slots that the newer backup lacks; it must be "
+                         "from before the recovery, as by --until",
+                         summary->filler_file);
+    }
+    (void)printf("%s fills the lost slots with %s\n",
+                 summary->filler_file,
+                 backup_counts_text(&summary->filled).text);
+    if (summary->filled.keys[DATABASE_ZNODES] > 0) {
+        progress_note("its znodes replace all newer ones; to keep those instead, leave out slot 0");
+    }
+    return STATUS_OK;
+}
+
 static struct restore_options options_of(const struct options_restore *o)
 {
     return (struct restore_options){
@@ -68,8 +88,13 @@ static enum status restore(const struct options_restore *o,
 {
     struct restore_options options = options_of(o);
     struct restore_result result;
-    struct input_chain in;
-    enum status s = input_chain_open(&in, o->files.path, o->files.count, secret, &link->error);
+    struct input_chain in = {.secret = secret,
+                             .until = o->until,
+                             .lost = o->fill_slots != NULL ? o->is_lost : NULL};
+    enum status s = input_chain_open(&in, o->files.path, o->files.count, &link->error);
+    if (s == STATUS_OK && in.lost != NULL) {
+        s = announce_filling(backup_chain_summary(in.chain), &link->error);
+    }
     if (s == STATUS_OK && o->catalog_from != NULL) {
         s = backup_chain_choose_catalog(in.chain, o->catalog_from, &link->error);
     }

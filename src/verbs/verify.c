@@ -11,8 +11,8 @@
 #include "base/escape.h"
 #include "base/list.h"
 #include "base/mem.h"
+#include "verbs/chain.h"
 #include "verbs/files/directory.h"
-#include "verbs/files/input.h"
 #include "verbs/moments.h"
 #include "verbs/progress.h"
 #include "verbs/usage.h"
@@ -208,11 +208,11 @@ static void find_bases(struct file *files, size_t count)
 
 static enum status check_chain(const struct file *tip, struct bytes secret, struct error *error)
 {
-    struct input_chain c = {0};
+    struct input_chain c = {.secret = secret};
     for (const struct file *f = tip; f != NULL && c.count < BACKUP_CHAIN_FILES_MAX; f = f->base) {
         c.inputs[c.count++] = f->input;
     }
-    enum status s = input_chain_check(&c, secret, error);
+    enum status s = input_chain_check(&c, error);
     if (s == STATUS_OK) {
         printf("%s: its chain of %zu files is complete\n", input_source(tip->input)->name, c.count);
     }

@@ -265,7 +265,7 @@ unit_tests = {
     'rescue': ['choice', 'ledger', 'order', 'verdict'],
     'node': ['map_exchange', 'priority', 'rebuild', 'zookeeper'],
     'client': ['errors', 'retry', 'window'],
-    'backup': ['chain', 'delta', 'reader', 'timeline', 'timestamp'],
+    'backup': ['chain', 'delta', 'flatten', 'reader', 'timeline', 'timestamp'],
     'migrate': ['export', 'import', 'rdb_file'],
     'verbs': ['key_file', 'show'],
     'main': ['cores', 'large_blocks'],

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/list.h"
 #include "base/mem.h"
+#include "base/units.h"
 #include "verbs/files/descriptor.h"
 #include "verbs/files/mapping.h"
 #include "verbs/progress.h"
@@ -115,6 +116,20 @@ enum status input_open(const char *path,
     return STATUS_OK;
 }
 
+struct input *input_adopt(const struct temporary *file, const char *name)
+{
+    struct input *in = mem_alloc(sizeof *in);
+    *in = (struct input){
+        .source = {.read = read_input, .name = name, .is_own = true},
+        .fd = -1,
+        .spool = *file,
+        .start = DESCRIPTOR_NEXT,
+        .size = file->size,
+        .has_ended = true,
+    };
+    return in;
+}
+
 struct backup_source *input_source(struct input *in)
 {
     return &in->source;
@@ -159,54 +174,4 @@ void input_close(struct input *in)
         temporary_close(&in->spool);
     }
     mem_free(in);
-}
-
-enum status input_chain_check(struct input_chain *c, struct bytes secret, struct error *error)
-{
-    struct backup_source *sources[BACKUP_CHAIN_FILES_MAX] = {0};
-    struct input_progress progress = {0};
-    for (size_t i = 0; i < c->count; i++) {
-        sources[i] = input_source(c->inputs[i]);
-        input_watch(c->inputs[i], &progress);
-    }
-    enum status s = backup_chain_open(sources, c->count, secret, &c->chain, error);
-    if (s == STATUS_OK) {
-        s = backup_chain_check(c->chain, error);
-    }
-    for (size_t i = 0; i < c->count; i++) {
-        input_watch(c->inputs[i], NULL);
-    }
-    progress_end();
-    return s;
-}
-
-enum status input_chain_open(struct input_chain *c,
-                             const char *const *paths,
-                             size_t count,
-                             struct bytes secret,
-                             struct error *error)
-{
-    *c = (struct input_chain){0};
-    if (count > BACKUP_CHAIN_FILES_MAX) {
-        return error_set(error,
-                         STATUS_TOO_LARGE,
-                         "at most %u backups can be read together",
-                         BACKUP_CHAIN_FILES_MAX);
-    }
-    for (; c->count < count; c->count++) {
-        enum status s = input_open(paths[c->count], INPUT_AGAIN, &c->inputs[c->count], error);
-        if (s != STATUS_OK) {
-            return s;
-        }
-    }
-    return input_chain_check(c, secret, error);
-}
-
-void input_chain_close(struct input_chain *c)
-{
-    backup_chain_close(c->chain);
-    for (size_t i = 0; i < c->count; i++) {
-        input_close(c->inputs[i]);
-    }
-    *c = (struct input_chain){0};
 }

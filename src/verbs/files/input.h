@@ -2,7 +2,7 @@
 #ifndef VERBS_FILES_INPUT_H
 #define VERBS_FILES_INPUT_H
 
-#include "backup/chain.h"
+#include "verbs/files/temporary.h"
 
 enum input_passes {
     INPUT_ONCE,  /* It is read from front to back. */
@@ -16,6 +16,8 @@ MUST_CHECK enum status input_open(const char *path,
                                   enum input_passes passes,
                                   struct input **out,
                                   struct error *error);
+/* Takes over a plain backup that this process has written. The name must outlive the input. */
+struct input *input_adopt(const struct temporary *file, const char *name);
 struct backup_source *input_source(struct input *in);
 /* Returns 0 for a pipe that has not ended yet. */
 uint64_t input_size(const struct input *in);
@@ -31,26 +33,5 @@ struct input_progress {
 
 /* Lets reads move the bar "checking", which several inputs may share. NULL ends that. */
 void input_watch(struct input *in, struct input_progress *progress);
-
-struct input_chain {
-    struct backup_chain *chain;
-    size_t count;
-    struct input *inputs[BACKUP_CHAIN_FILES_MAX];
-};
-
-/*
- * Opens backup files as a chain, checks all of it behind a progress bar, and rewinds it. Call
- * input_chain_close after a failure, too.
- */
-MUST_CHECK enum status input_chain_open(struct input_chain *c,
-                                        const char *const *paths,
-                                        size_t count,
-                                        struct bytes secret,
-                                        struct error *error);
-/* Does the same for inputs that are open already. */
-MUST_CHECK enum status input_chain_check(struct input_chain *c,
-                                         struct bytes secret,
-                                         struct error *error);
-void input_chain_close(struct input_chain *c);
 
 #endif

@@ -73,7 +73,9 @@ static enum status read_at(struct backup_source *s,
 enum status temporary_open(struct temporary *t, struct error *error)
 {
     char path[PATH_MAX];
-    *t = (struct temporary){.sink = {append}, .source = {.read = read_at}, .fd = -1};
+    *t = (struct temporary){.sink = {append},
+                            .source = {.read = read_at, .name = "a temporary file"},
+                            .fd = -1};
     if (snprintf(path, sizeof path, "%s/dougong-XXXXXX", temporary_directory()) >= PATH_MAX) {
         errno = ENAMETOOLONG;
         return fail(error);

@@ -5,6 +5,7 @@
 
 static struct backup_memory files[FILES];
 static struct backup_chain *chain;
+static const bool *lost;
 
 /* The files are called by their ids, from 1 on. */
 static void make(struct backup_manifest m, const char *text)
@@ -33,7 +34,8 @@ static enum status check(const char *ids)
     }
     backup_chain_close(chain);
     chain = NULL;
-    enum status s = backup_chain_open(sources, strlen(ids), NO_SECRET, &chain, &error);
+    enum status s =
+        backup_chain_open_filling(sources, strlen(ids), NO_SECRET, lost, &chain, &error);
     return s == STATUS_OK ? backup_chain_check(chain, &error) : s;
 }
 
@@ -176,6 +178,22 @@ TEST(an_older_backup_gives_only_what_a_rescue_lacks)
     m.has_catalog = true;
     make(m, "Lnew");
     check_yields("13", "Lnew 0f=1 0d=1 1f=1 2a=1");
+    clean_up();
+}
+
+TEST(a_filler_gives_the_keys_that_lost_slots_lack_or_have_stale)
+{
+    static bool slots[SLOT_COUNT];
+    memset(slots, true, 12000);
+    lost = slots;
+    make(manifest_of(1, 0), "Uold 0f+1 Pf.0 Pf.1 0b+2 Pb.0 Pb.1 0c=3 0a=4 1b=5");
+    make(manifest_of(2, 1), "Umid 0f~1 0a~4");
+    make(manifest_of(3, 0), "Unew 0b=7 0c+2 Pc.0 Pc.1 0d=8 1a=9");
+    check_yields("31", "Unew 0f+1 Pf.0 Pf.1 0b=7 0c=3 0d=8 1b=5 1a=9");
+    CHECK_EQ(backup_counts_keys(&backup_chain_summary(chain)->filled), 3);
+    check_yields("123", "Unew 0f+1 Pf.0 Pf.1 0b=7 0c+2 Pc.0 Pc.1 0d=8 1a=9");
+    check_refused("12", STATUS_INVALID, "--fill-slots");
+    lost = NULL;
     clean_up();
 }
 
