@@ -129,10 +129,29 @@ static void plan_keys(struct take *t, struct changed *changed)
     }
 }
 
+enum status take_check_history(struct take *t)
+{
+    const struct backup_manifest *m = &t->manifest;
+    uint32_t with_history = 0;
+    for (uint32_t i = 0; i < m->range_count; i++) {
+        with_history += m->ranges[i].history.offset > 0;
+    }
+    /* The groups begin their histories a moment after CONFIG SET has answered. */
+    if (with_history == 0 && m->settings.limit.history.time_ms == 0) {
+        return error_set(
+            &t->link->error,
+            STATUS_INVALID,
+            "the cluster keeps no history; turn it on, as with `CONFIG SET history-time 1h`");
+    }
+    return with_history == m->range_count
+               ? STATUS_OK
+               : error_set(&t->link->error, STATUS_BUSY, "some groups keep no history yet");
+}
+
 enum status take_plan_delta(struct take *t,
                             const struct backup_manifest *base,
                             uint64_t memory_max,
-                            uint32_t *out_flushed,
+                            struct backup_manifest *out_manifest,
                             struct error *obstacle)
 {
     struct delta d = {.take = t, .obstacle = obstacle};
@@ -142,7 +161,12 @@ enum status take_plan_delta(struct take *t,
     if (s == STATUS_OK && obstacle->code == STATUS_OK) {
         plan_keys(t, &d.changed);
     }
-    *out_flushed = d.changed.flushed;
+    *out_manifest = t->manifest;
+    out_manifest->is_delta = true;
+    out_manifest->has_catalog = t->manifest.catalog_crc != base->catalog_crc;
+    out_manifest->base_time_ms = base->time_ms;
+    out_manifest->flushed = d.changed.flushed;
+    memcpy(out_manifest->base, base->id, BACKUP_ID_BYTES);
     changed_deinit(&d.changed);
     return s;
 }

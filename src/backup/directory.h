@@ -34,6 +34,8 @@ struct backup_directory {
     void (*discard)(struct backup_directory *d, struct backup_sink *sink);
     /* A file that is gone already is no error. */
     enum status (*remove)(struct backup_directory *d, const char *name, struct error *error);
+    /* It may be NULL, and returns true if another process is known to be writing a file. */
+    bool (*is_being_written)(struct backup_directory *d);
     const char *name;
 };
 

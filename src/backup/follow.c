@@ -4,9 +4,12 @@
  */
 #include "backup/follow.h"
 
+#include "backup/moment.h"
 #include "backup/reader.h"
 #include "backup/retention.h"
 #include "backup/take_internal.h"
+#include "backup/timestamp.h"
+#include "base/level.h"
 #include "base/mem.h"
 
 #define MINUTE_MS ((uint64_t)60 * SECOND_MS)
@@ -20,6 +23,9 @@
 #define GAP_MS_MAX (60 * MINUTE_MS)
 /* After a failure, the next cut does not wait for a longer interval than this. */
 #define FAILURE_PAUSE_MS ((uint64_t)10 * SECOND_MS)
+/* A follower notices within this time that it is to stop, and then waits so long for a cluster. */
+#define STOP_POLL_MS 200u
+#define STOP_PATIENCE_MS 5000u
 /*
  * The history may be shorter than the first full backup of a chain takes, so deltas are taken
  * meanwhile. They are *held* open without a name, as nothing can be restored from them yet. Their
@@ -41,6 +47,7 @@ struct backup_follower {
     struct backup_manifest delta;
     struct backup_file full; /* Deltas lead from it to `last`; otherwise its sequence is 0. */
     uint64_t sequence;       /* the highest in the directory */
+    uint64_t branch;         /* that of `last` if this process has taken it, and otherwise 0 */
     uint64_t damaged;        /* the sequence of a full backup whose chain has failed a check */
     uint64_t unchecked;      /* An earlier run has written the files up to this sequence. */
     uint64_t break_pause_ms; /* 0 unless the last chain has no delta */
@@ -58,12 +65,23 @@ struct backup_follower {
     uint64_t full_retry_ms; /* 0 unless the last full backup has failed */
     bool has_resumed;
     bool has_base; /* A delta may build on `last`. */
+    bool has_cut;  /* It has seen the cluster of its directory. */
     bool is_connected;
 };
 
 static uint64_t now_ms(const struct backup_follower *f)
 {
     return f->link->now_ms(f->link);
+}
+
+static bool is_stopping(const struct backup_follower *f)
+{
+    return f->options.is_stopping != NULL && f->options.is_stopping(f->options.owner);
+}
+
+static enum status refuse_stopped(struct backup_follower *f)
+{
+    return error_set(&f->link->error, STATUS_BUSY, "the tool is stopping");
 }
 
 static void warn(const struct backup_follower *f, const char *consequence, struct error cause)
@@ -181,10 +199,21 @@ static void cut_destroy(struct backup_follower *f, struct take *t, enum status s
     take_destroy(t);
 }
 
+/* A cluster that has taken the place of the old one, as after an undo, must miss its deltas. */
+static enum status refuse_other_cluster(struct backup_follower *f, struct take *t)
+{
+    if (f->has_cut && take_note(t, "DELTA", f->options.every_ms) != STATUS_OK) {
+        warn(f, "the new cluster's doctor may not miss its deltas", f->link->error);
+    }
+    return error_set(&f->link->error,
+                     f->has_cut ? STATUS_UNSUPPORTED : STATUS_INVALID,
+                     "%s has the backups of another cluster; name a new directory",
+                     f->options.directory->name);
+}
+
 static enum status cut(struct backup_follower *f, struct take *t)
 {
     struct backup_manifest *m = &t->manifest;
-    uint32_t with_history = 0;
     enum status s = f->is_connected ? STATUS_OK : client_connect(&t->retry);
     s = s == STATUS_OK ? take_cut(t) : s;
     if (s != STATUS_OK) {
@@ -192,24 +221,10 @@ static enum status cut(struct backup_follower *f, struct take *t)
     }
     m->sequence = f->sequence + 1;
     if (f->last.sequence > 0 && memcmp(f->last.cluster, m->cluster, BACKUP_ID_BYTES) != 0) {
-        return error_set(&f->link->error,
-                         STATUS_INVALID,
-                         "%s has the backups of another cluster; name a new directory",
-                         f->options.directory->name);
+        return refuse_other_cluster(f, t);
     }
-    for (uint32_t i = 0; i < m->range_count; i++) {
-        with_history += m->ranges[i].history.offset > 0;
-    }
-    /* The groups begin their histories a moment after CONFIG SET has answered. */
-    if (with_history == 0 && m->settings.limit.history.time_ms == 0) {
-        return error_set(
-            &f->link->error,
-            STATUS_INVALID,
-            "the cluster keeps no history; turn it on, as with `CONFIG SET history-time 1h`");
-    }
-    return with_history == m->range_count
-               ? STATUS_OK
-               : error_set(&f->link->error, STATUS_BUSY, "some groups keep no history yet");
+    f->has_cut = true;
+    return take_check_history(t);
 }
 
 static void note(struct backup_follower *f, struct take *t, const char *word, uint64_t number)
@@ -219,11 +234,38 @@ static void note(struct backup_follower *f, struct take *t, const char *word, ui
     }
 }
 
+/*
+ * The cluster hears of a cut before its file has a name, so no standby is ahead of the ancestry. A
+ * branch goes on only where a delta has proven that nothing was lost (REPLAY-11).
+ */
+static enum status join_branch(struct backup_follower *f, struct take *t, struct backup_manifest *m)
+{
+    if (m->level < LEVEL_SWITCHOVER) {
+        return STATUS_OK;
+    }
+    bool goes_on = m->is_delta && f->branch != 0 && m->time_ms >= f->last.time_ms;
+    t->manifest.branch = m->branch = goes_on ? f->branch : t->id;
+    struct moment last = moment_of(&f->last);
+    const char *loss = f->last.sequence > 0 ? moment_find_loss(&last, m) : NULL;
+    if (loss != NULL) {
+        struct error cause;
+        (void)error_set(&cause,
+                        STATUS_INCOMPLETE,
+                        "%s. The last moment before that is %s",
+                        loss,
+                        timestamp_text(last.time_ms).text);
+        warn(f, "the cluster may have lost writes", cause);
+    }
+    enum status s = take_note_ancestor(t, m->branch, m->time_ms);
+    return client_last_error(f->link, s) == CLIENT_NO_SPACE ? STATUS_OK : s;
+}
+
 /* The next delta will build on this cut. */
 static void advance(struct backup_follower *f, const struct take *t)
 {
     f->last = t->manifest;
     f->sequence = f->last.sequence;
+    f->branch = f->last.branch;
     f->has_base = true;
 }
 
@@ -233,18 +275,13 @@ static enum status write_delta(struct backup_follower *f, struct take *t)
     struct backup_manifest *m = &f->delta;
     struct writing w = {0};
     struct error obstacle;
-    *m = t->manifest;
-    m->is_delta = true;
-    m->has_catalog = m->catalog_crc != f->last.catalog_crc;
-    m->base_time_ms = f->last.time_ms;
-    memcpy(m->base, f->last.id, BACKUP_ID_BYTES);
-    enum status s =
-        take_plan_delta(t, &f->last, f->options.changed_bytes_max, &m->flushed, &obstacle);
+    enum status s = take_plan_delta(t, &f->last, f->options.changed_bytes_max, m, &obstacle);
     if (s == STATUS_OK && obstacle.code != STATUS_OK) {
         warn(f, "a full backup is needed", obstacle);
         f->has_base = false;
         return STATUS_OK;
     }
+    s = s == STATUS_OK ? join_branch(f, t, m) : s;
     s = s == STATUS_OK ? writing_open(f, t, m, &w) : s;
     s = s == STATUS_OK ? take_copy(t) : s;
     if (s == STATUS_OK) {
@@ -291,12 +328,18 @@ static void write_delta_between(struct backup_follower *f)
 
 static enum status copy_with_pauses(struct backup_follower *f, struct take *t)
 {
+    /* No moment depends on a periodic full backup, so a stop does not wait for one. */
+    t->must_pause = f->is_holding ? NULL : f->options.is_stopping;
+    t->owner = f->options.owner;
     for (;;) {
         /* The nodes may have given the last one up because of a long pause. */
         t->pause_ms = f->full_retry_ms == 0 ? next_pause_ms(f) : 0;
         enum status s = take_copy(t);
         if (s != STATUS_INCOMPLETE) {
             return s;
+        }
+        if (!f->is_holding && is_stopping(f)) {
+            return refuse_stopped(f);
         }
         f->is_connected = t->retry.is_connected;
         write_delta_between(f);
@@ -329,13 +372,17 @@ static enum status end_holding(struct backup_follower *f, struct take *t, enum s
 static enum status write_full(struct backup_follower *f, struct take *t)
 {
     struct writing w = {0};
+    enum status s = f->has_base ? STATUS_OK : join_branch(f, t, &t->manifest);
+    if (s != STATUS_OK) {
+        return s;
+    }
     if (!f->has_base) {
         f->is_holding = true;
         f->holding_since_ms = now_ms(f);
         advance(f, t);
     }
     take_plan_all(t);
-    enum status s = writing_open(f, t, &t->manifest, &w);
+    s = writing_open(f, t, &t->manifest, &w);
     s = writing_close(f, &w, s == STATUS_OK ? copy_with_pauses(f, t) : s);
     s = f->is_holding ? end_holding(f, t, s) : s;
     if (s != STATUS_OK) {
@@ -353,7 +400,7 @@ static bool is_full_due(const struct backup_follower *f, uint64_t time_ms)
 {
     uint64_t apart_ms = MAX(time_ms, f->full.time_ms) - MIN(time_ms, f->full.time_ms);
     return (f->full.sequence == 0 || apart_ms >= f->options.full_every_ms) &&
-           now_ms(f) >= f->full_retry_ms;
+           now_ms(f) >= f->full_retry_ms && !is_stopping(f);
 }
 
 static enum status write_files(struct backup_follower *f)
@@ -415,7 +462,7 @@ static enum status resume(struct backup_follower *f)
     struct backup_listing listing = {0};
     enum status s = backup_directory_list(f->options.directory, &listing, &f->link->error);
     f->has_base = false;
-    f->last.sequence = 0;
+    f->last.sequence = f->branch = 0;
     f->sequence = listing.count > 0 ? listing.files[listing.count - 1].sequence : 0;
     f->unchecked = f->survey_due_ms == 0 ? f->sequence : f->unchecked;
     find_full(f, &listing);
@@ -434,6 +481,10 @@ static enum status check_file(struct backup_follower *f, struct backup_file file
     enum status s = reading_open(f, file, &r);
     if (s == STATUS_OK) {
         while ((s = backup_reader_next(r.reader, &record, &f->link->error)) == STATUS_OK) {
+            if (is_stopping(f)) {
+                s = refuse_stopped(f);
+                break;
+            }
             if (f->check_pause_ms > 0 && now_ms(f) >= f->check_pause_ms) {
                 write_delta_between(f);
                 f->check_pause_ms = next_pause_ms(f);
@@ -480,9 +531,10 @@ static void check_chain(struct backup_follower *f, const struct backup_listing *
 {
     const struct backup_file *full = retention_current_full(listing);
     for (const struct backup_file *file = full;
-         file != NULL && file < listing->files + listing->count && file->sequence <= f->unchecked;
+         file != NULL && file < listing->files + listing->count && file->sequence <= f->unchecked &&
+         !is_stopping(f);
          file++) {
-        if (check_file(f, *file) != STATUS_OK) {
+        if (check_file(f, *file) != STATUS_OK && !is_stopping(f)) {
             warn(f, "a full backup is needed", f->link->error);
             f->damaged = full->sequence;
             break;
@@ -514,9 +566,12 @@ static void survey(struct backup_follower *f)
 
 enum status backup_follower_step(struct backup_follower *f)
 {
-    uint64_t start_ms = now_ms(f);
-    if (start_ms < f->cut_due_ms) {
-        f->link->sleep(f->link, f->cut_due_ms - start_ms);
+    for (uint64_t at_ms = now_ms(f); at_ms < f->cut_due_ms && !is_stopping(f);
+         at_ms += STOP_POLL_MS) {
+        f->link->sleep(f->link, MIN(f->cut_due_ms - at_ms, STOP_POLL_MS));
+    }
+    if (is_stopping(f)) {
+        return STATUS_OK;
     }
     enum status s = f->has_resumed ? STATUS_OK : resume(f);
     s = s == STATUS_OK ? write_files(f) : s;
@@ -529,6 +584,15 @@ enum status backup_follower_step(struct backup_follower *f)
         f->cut_due_ms = now_ms(f) + MIN(f->options.every_ms, FAILURE_PAUSE_MS);
     }
     return s;
+}
+
+enum status backup_follower_finish(struct backup_follower *f)
+{
+    ensure(is_stopping(f));
+    f->options.patience_ms = STOP_PATIENCE_MS;
+    f->break_due_ms = 0;
+    enum status s = f->has_resumed ? STATUS_OK : resume(f);
+    return s == STATUS_OK ? write_files(f) : s;
 }
 
 struct backup_follower *backup_follower_create(struct client_link *link,

@@ -21,6 +21,8 @@ struct backup_follow_options {
     void (*warn)(void *owner, const char *text);
     /* It may be NULL too, and returns true once for each time that an operator has asked. */
     bool (*wants_full)(void *owner);
+    /* So may this. Once it returns true, a step leaves out all that no moment depends on. */
+    bool (*is_stopping)(void *owner);
     /* Tests set the rest, as in take.h and writer.h. Zeros stand for the defaults. */
     uint32_t chunk_bytes;
     uint32_t pulls_ahead;
@@ -43,5 +45,7 @@ void backup_follower_destroy(struct backup_follower *f);
  * another call. INVALID means that this is of no use until an operator has acted.
  */
 MUST_CHECK enum status backup_follower_step(struct backup_follower *f);
+/* Writes a last moment, with all writes up to this call, for a follower that is stopping. */
+MUST_CHECK enum status backup_follower_finish(struct backup_follower *f);
 
 #endif

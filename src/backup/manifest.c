@@ -94,6 +94,11 @@ static void append_followed(struct buf *out, const struct backup_manifest *m)
     }
     buf_append_u64(out, m->bytes);
     buf_append_u64(out, m->catalog_crc);
+    if (m->level >= LEVEL_SWITCHOVER) {
+        buf_append_u32(out, m->every_ms);
+        buf_append_u64(out, m->branch);
+        ancestry_append(out, &m->ancestry);
+    }
     buf_append_u32(out, m->flushed);
     for (uint32_t i = 0; i < m->range_count; i++) {
         buf_append_u16(out, m->ranges[i].group);
@@ -148,6 +153,11 @@ static void decode_followed(struct decoder *d, struct backup_manifest *m)
     }
     m->bytes = decode_u64(d);
     m->catalog_crc = decode_u64(d);
+    if (m->level >= LEVEL_SWITCHOVER) {
+        m->every_ms = decode_u32(d);
+        m->branch = decode_u64(d);
+        ancestry_decode(d, &m->ancestry);
+    }
     m->flushed = decode_u32(d);
     for (uint32_t i = 0; i < m->range_count; i++) {
         m->ranges[i].group = decode_u16(d);

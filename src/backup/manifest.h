@@ -5,6 +5,7 @@
 #include "data/history.h"
 #include "data/row.h"
 #include "evict/settings.h"
+#include "format/ancestry.h"
 #include "format/partial_cut.h"
 
 #define BACKUP_ID_BYTES 16u
@@ -61,6 +62,10 @@ struct backup_manifest {
     uint64_t bytes;
     uint64_t catalog_crc;
     uint32_t flushed; /* A delta empties these databases first, and has all of their keys. */
+    /* They have these from LEVEL_SWITCHOVER on. */
+    uint32_t every_ms;
+    uint64_t branch;
+    struct ancestry ancestry;
 };
 
 /* Only a whole backup can be incremental, or the base of one that is. */

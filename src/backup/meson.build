@@ -1,6 +1,7 @@
 backup_lib = static_library(
     'room_backup',
     files(
+        'bookmark.c',
         'catalog.c',
         'chain.c',
         'changed.c',
@@ -14,6 +15,7 @@ backup_lib = static_library(
         'frames.c',
         'manifest.c',
         'merge.c',
+        'moment.c',
         'ports.c',
         'promotion.c',
         'reader.c',
@@ -22,6 +24,7 @@ backup_lib = static_library(
         'restore.c',
         'retention.c',
         'settings.c',
+        'switchover.c',
         'take.c',
         'tally.c',
         'timeline.c',

@@ -1,8 +1,17 @@
 /* The steps of a replay that opens a standby without the help of its source. */
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "backup/replay_internal.h"
 
 /* A source's clock may be ahead by this without showing it, as its files take time to come. */
 #define HIDDEN_LEAD_MS UINT64_C(60000)
+/* A source counts as lost when its next file is late by half of the usual pause, and by this. */
+#define LATE_MS 2000u
+#define POLL_MS 200u
+/* If files keep coming for so many such times, and none is known to be the last, there is none. */
+#define SILENCES_MAX 4u
+#define PLANNED "`dougong switchover` loses nothing, and --accept-loss promotes all the same"
 
 /* The source has granted tokens after its last delta, by its own clock (REPLAY-5). */
 static enum status raise_floor(struct replay *r)
@@ -26,6 +35,12 @@ static enum status find_standby(struct replay *r)
                       STATUS_INVALID,
                       "the cluster is no standby; `dougong restore DIR` fills an empty one");
     }
+    if (s == STATUS_OK && !has_ended(r) && loading_can_be_undone(order_of(r))) {
+        return refuse(r,
+                      STATUS_EXISTS,
+                      "the cluster is the source of an unfinished switch-over; run `dougong "
+                      "switchover` again, or with --abort");
+    }
     if (s == STATUS_OK && !has_ended(r)) {
         r->restore.number = order_of(r)->number;
     }
@@ -37,7 +52,7 @@ static enum status step_to_last_file(struct restore *restore)
     struct replay *r = replay_of(restore);
     enum status s = find_standby(r);
     if (s == STATUS_OK) {
-        s = has_ended(r) ? STATUS_NOT_FOUND : replay_advance(r);
+        s = has_ended(r) || r->options->directory == NULL ? STATUS_NOT_FOUND : replay_advance(r);
     }
     r->is_done = s == STATUS_NOT_FOUND;
     return r->is_done ? STATUS_OK : s;
@@ -65,7 +80,8 @@ static enum status step_to_promotion(struct restore *restore)
         return restore_begin(restore);
     }
     if (r->has_floor) {
-        return restore_end(restore);
+        s = replay_expect_deltas(r);
+        return s == STATUS_OK ? restore_end(restore) : s;
     }
     s = replay_compare_counts(r);
     if (s == STATUS_OK && r->differs && !restore->options->accepts_loss) {
@@ -77,6 +93,9 @@ static enum status step_to_promotion(struct restore *restore)
 static enum status finish_files(struct replay *r)
 {
     struct error *error = &r->restore.link->error;
+    if (r->options->directory == NULL) {
+        return replay_take_steps(r, step_to_last_file);
+    }
     enum status s = timeline_list(&r->timeline);
     /* That may be a volume that is not mounted, and a promotion cannot be undone. */
     if (s == STATUS_OK && r->timeline.listing.count == 0) {
@@ -93,9 +112,109 @@ static enum status finish_files(struct replay *r)
     return STATUS_OK;
 }
 
+/* ---- the last delta -------------------------------------------------------------------------- */
+
+static uint64_t silence_ms(const struct bookmark *at)
+{
+    uint64_t pause_ms = MAX(interval_of(&at->moment), at->pause_ms);
+    return pause_ms + pause_ms / 2 + LATE_MS;
+}
+
+static enum status read_start(struct restore *restore)
+{
+    struct replay *r = replay_of(restore);
+    uint64_t clock = 0;
+    enum status s = replay_read_clock(r, &clock);
+    r->promotion_ms = clock / VERSIONS_PER_MS;
+    return s;
+}
+
+/* Returns how long it takes from the start until the file after the standby's moment is late. */
+static uint64_t first_wait_ms(const struct replay *r)
+{
+    uint64_t arrived_ms = r->at.arrived_ms > 0 ? r->at.arrived_ms : r->at.moment.time_ms;
+    uint64_t passed_ms = r->promotion_ms - MIN(arrived_ms, r->promotion_ms);
+    return silence_ms(&r->at) - MIN(passed_ms, silence_ms(&r->at));
+}
+
+static bool is_file_under_way(const struct replay *r)
+{
+    struct backup_directory *d = r->options->directory;
+    return d != NULL && d->is_being_written != NULL && d->is_being_written(d);
+}
+
+/* A large delta may take another tool longer than the usual pause. */
+static bool has_staged_more(struct replay *r)
+{
+    uint64_t before = r->rival_progress;
+    r->rival_progress = r->restore.survey.bytes;
+    return order_of(r)->delta.stage == DELTA_STAGING && r->rival_progress != before;
+}
+
+/*
+ * Returns OK once the source is silent, or has shown by a cut after the start that nothing changes
+ * any more (REPLAY-12).
+ */
+static enum status await_last_delta(struct replay *r)
+{
+    struct client_link *link = r->restore.link;
+    uint64_t late_ms = now_ms(r) + first_wait_ms(r);
+    uint64_t end_ms = now_ms(r) + SILENCES_MAX * silence_ms(&r->at);
+    if (first_wait_ms(r) > 0) {
+        char line[KIB];
+        (void)snprintf(line,
+                       sizeof line,
+                       "waiting up to %" PRIu64
+                       " s for the next delta; --accept-loss does not wait",
+                       first_wait_ms(r) / SECOND_MS + 1);
+        r->options->restore.note(line);
+    }
+    for (;;) {
+        const struct moment seen = r->at.moment;
+        const struct moment *at = &r->at.moment;
+        if (has_staged_more(r) || is_file_under_way(r)) {
+            late_ms = MAX(late_ms, now_ms(r) + LATE_MS);
+        }
+        bool is_late = now_ms(r) >= late_ms;
+        link->sleep(link, is_late ? 0 : POLL_MS);
+        enum status s = finish_files(r);
+        if (s != STATUS_OK || has_ended(r) || (is_late && moment_equal(&seen, at))) {
+            return s;
+        }
+        if (!moment_equal(&seen, at)) {
+            if (at->time_ms >= r->promotion_ms && at->position == seen.position) {
+                r->result.has_last_delta = true;
+                return STATUS_OK;
+            }
+            if (seen.time_ms >= r->promotion_ms) {
+                return refuse(r, STATUS_EXISTS, "the source's data is still changing; " PLANNED);
+            }
+            late_ms = now_ms(r) + silence_ms(&r->at);
+        }
+        if (now_ms(r) >= end_ms) {
+            return refuse(r, STATUS_EXISTS, "the source's deltas are still arriving; " PLANNED);
+        }
+    }
+}
+
+static enum status check_source(struct replay *r)
+{
+    if (r->options->restore.accepts_loss || has_ended(r) || r->at.moment.sequence == 0) {
+        return STATUS_OK;
+    }
+    if (r->at.moment.sequence == MOMENT_UNLISTED && !r->at.is_switching) {
+        return refuse(r,
+                      STATUS_EXISTS,
+                      "the standby has none of the writes since it handed over; " PLANNED);
+    }
+    enum status s = restore_persist(&r->restore, read_start);
+    return s == STATUS_OK ? await_last_delta(r) : s;
+}
+
 enum status replay_promote(struct replay *r)
 {
     r->is_standby = r->promotes = true;
-    enum status s = r->options->directory != NULL ? finish_files(r) : STATUS_OK;
+    enum status s = finish_files(r);
+    s = s == STATUS_OK ? check_source(r) : s;
     return replay_explain(r, s == STATUS_OK ? replay_take_steps(r, step_to_promotion) : s);
 }

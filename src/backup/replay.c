@@ -9,46 +9,13 @@
 
 #include "backup/replay_internal.h"
 #include "backup/timestamp.h"
-#include "base/crc.h"
 #include "base/mem.h"
 
-#define SCRIPTS_UNKNOWN UINT64_MAX
+/* A longer pause between two files is an outage. Each file lets the longest fade by one part. */
+#define ARRIVAL_PAUSE_MS_MAX 120000u
+#define ARRIVAL_PAUSE_PARTS 8u
 
 /* ---- where the cluster is -------------------------------------------------------------------- */
-
-static void append_bookmark(struct buf *out, const struct bookmark *b)
-{
-    buf_append(out, b->moment.id, sizeof b->moment.id);
-    buf_append(out, b->moment.cluster, sizeof b->moment.cluster);
-    buf_append_u64(out, b->moment.sequence);
-    buf_append_u64(out, b->moment.operations);
-    buf_append_u64(out, b->lead);
-    buf_append_u32(out, b->counts_crc);
-    buf_append_u8(out, b->has_events);
-}
-
-static struct bookmark bookmark_of(const struct loading_moment *stored)
-{
-    struct decoder d = decoder_of(loading_moment_name(stored));
-    struct bookmark b = {.moment.time_ms = stored->time_ms};
-    bytes_copy(b.moment.id, decode_bytes(&d, sizeof b.moment.id));
-    bytes_copy(b.moment.cluster, decode_bytes(&d, sizeof b.moment.cluster));
-    b.moment.sequence = decode_u64(&d);
-    b.moment.operations = decode_u64(&d);
-    b.lead = decode_u64(&d);
-    b.counts_crc = decode_u32(&d);
-    b.has_events = decode_bool(&d);
-    return d.has_failed ? (struct bookmark){0} : b;
-}
-
-static uint32_t crc_of_counts(const uint64_t keys[DATABASES_STORED])
-{
-    uint8_t bytes[LIMIT_DATABASES][sizeof *keys];
-    for (unsigned i = 0; i < LIMIT_DATABASES; i++) {
-        put_u64_le(bytes[i], keys[i]);
-    }
-    return crc32c(0, bytes, sizeof bytes);
-}
 
 struct load_id {
     char text[LOAD_ID_BYTES_MAX + 1];
@@ -123,7 +90,7 @@ static enum status begin_delta(struct replay *r, const struct delta *d)
     for (size_t i = 0; i < COUNT_OF(numbers); i++) {
         (void)snprintf(texts[i], sizeof texts[i], "%" PRIu64, numbers[i]);
     }
-    append_bookmark(&to, &d->to);
+    bookmark_append(&to, &d->to);
     struct bytes args[] = {
         bytes_of_text("DOUGONG"),
         bytes_of_text("STANDBY"),
@@ -229,10 +196,41 @@ static enum status fill(struct replay *r, const struct timeline_file *full)
     return s;
 }
 
+enum status replay_store_base(struct replay *r, const struct backup_manifest *m)
+{
+    struct client_reply reply;
+    struct buf encoded = buf_empty(BUF_UNBOUNDED);
+    backup_manifest_append(&encoded, m);
+    struct bytes base = buf_bytes(&encoded);
+    enum status s = client_call(r->restore.link, &reply, &base, "STANDBY BASE");
+    buf_deinit(&encoded);
+    return s;
+}
+
+/* A user who may only restore must still be able to, and the tool's last line says it too. */
+enum status replay_expect_deltas(struct replay *r)
+{
+    struct client_link *link = r->restore.link;
+    struct client_reply reply;
+    enum status s =
+        client_call(link, &reply, NULL, "BACKUP DELTA %" PRIu32, interval_of(&r->at.moment));
+    return client_last_error(link, s) == CLIENT_NO_PERMISSION ? STATUS_OK : s;
+}
+
+/* Files that are copied come in bursts, so a promotion cannot go by their interval alone. */
+static void note_arrival(const struct replay *r, uint64_t clock, struct bookmark *to)
+{
+    uint64_t waited_ms = r->idle_ms > 0 ? MIN(now_ms(r) - r->idle_ms, ARRIVAL_PAUSE_MS_MAX) : 0;
+    to->pause_ms = (uint32_t)MAX(waited_ms, r->at.pause_ms - r->at.pause_ms / ARRIVAL_PAUSE_PARTS);
+    to->arrived_ms = clock / VERSIONS_PER_MS;
+    to->is_switching = r->switchover != NULL;
+    to->has_switched = r->at.has_switched || to->is_switching;
+}
+
 enum status replay_apply(struct replay *r, const struct timeline_file *f)
 {
     const struct backup_manifest *m = backup_chain_manifest(f->chain);
-    struct delta d = {.to = {.moment = f->moment, .counts_crc = crc_of_counts(m->keys)},
+    struct delta d = {.to = {.moment = f->moment, .counts_crc = bookmark_counts_crc(m->keys)},
                       .floor = MAX(f->moment.operations, r->options->restore.token_floor)};
     enum status s = restore_check_level(&r->restore, m->level);
     if (s != STATUS_OK) {
@@ -256,9 +254,12 @@ enum status replay_apply(struct replay *r, const struct timeline_file *f)
         s = replay_read_clock(r, &clock);
         d.to.lead = lead_over(r, clock, f->moment.operations);
         d.to.has_events = m->settings.event_flags != 0;
+        note_arrival(r, clock, &d.to);
+        r->idle_ms = 0;
         s = s == STATUS_OK ? store_settings(r, &m->settings) : s;
     }
-    return s == STATUS_OK ? replay_send_delta(r, &d) : s;
+    s = s == STATUS_OK ? replay_send_delta(r, &d) : s;
+    return s == STATUS_OK && r->is_standby && m->branch != 0 ? replay_store_base(r, m) : s;
 }
 
 void replay_close_file(struct replay *r, struct timeline_file *f)
@@ -279,7 +280,7 @@ enum status replay_compare_counts(struct replay *r)
         return refuse(r, STATUS_BUSY, "the cluster is still applying a delta");
     }
     r->differs = r->at.moment.sequence != 0 && !survey->has_gap &&
-                 crc_of_counts(survey->keys) != r->at.counts_crc;
+                 bookmark_counts_crc(survey->keys) != r->at.counts_crc;
     /* Another tool's delta may have come between the reports of two groups. */
     enum status s = r->differs ? restore_survey(&r->restore) : STATUS_OK;
     if (s == STATUS_OK && r->differs &&
@@ -344,6 +345,7 @@ static enum status end_recovery(struct replay *r)
         return replay_send_delta(r, &(struct delta){.to = r->at, .floor = floor});
     }
     s = s == STATUS_OK ? store_settings(r, &r->needs.settings) : s;
+    s = s == STATUS_OK ? replay_expect_deltas(r) : s;
     return s == STATUS_OK ? replay_note_end(r, restore_end(&r->restore)) : s;
 }
 

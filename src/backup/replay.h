@@ -26,6 +26,8 @@ struct replay_result {
     uint64_t time_ms;            /* of that moment */
     uint64_t lock_delay_ms;      /* with which the cluster has opened */
     bool was_complete;           /* An earlier call had opened it. */
+    bool has_last_delta;         /* A promotion has seen that the source changes no more. */
+    bool is_source; /* A switch-over has left it with nothing to follow, until the next one. */
 };
 
 struct replay;
@@ -50,7 +52,7 @@ MUST_CHECK enum status replay_follow(struct replay *r);
 uint64_t replay_pause_ms(const struct replay *r);
 
 /* Applies the files at hand, if there is a directory, and opens the standby. If some cannot be
- * applied, that takes `accepts_loss`. */
+ * applied, or show that the source still takes writes, that takes `accepts_loss`. */
 MUST_CHECK enum status replay_promote(struct replay *r);
 
 #endif

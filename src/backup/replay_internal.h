@@ -2,6 +2,7 @@
 #ifndef BACKUP_REPLAY_INTERNAL_H
 #define BACKUP_REPLAY_INTERNAL_H
 
+#include "backup/bookmark.h"
 #include "backup/replay.h"
 #include "backup/restore_steps.h"
 #include "backup/settings.h"
@@ -12,22 +13,20 @@
 #define ID_OF_RECOVERY "until-"
 #define ID_PART_BYTES 16
 
-#define REPLAY_DIFFERS "the cluster has other numbers of keys than its source had"
+/* Files of 0.3.0 do not say how often they are written, so the default stands in. */
+#define REPLAY_USUAL_EVERY_MS 10000u
 
-/* The cluster keeps this for the tool, as the name of its moment. */
-struct bookmark {
-    struct moment moment;
-    uint64_t lead; /* The source's counter has been seen so far ahead of this cluster's clock. */
-    uint32_t counts_crc; /* of the numbers of keys in the source's databases */
-    bool has_events;     /* The source has set notify-keyspace-events. */
-};
+#define SCRIPTS_UNKNOWN UINT64_MAX
+
+#define REPLAY_DIFFERS "the cluster has other numbers of keys than its source had"
 
 struct replay {
     struct restore restore;
     const struct replay_options *options;
     struct replay_result result;
     struct timeline timeline;
-    struct backup_summary needs; /* what the cluster must have room and clocks for */
+    struct backup_summary needs;   /* what the cluster must have room and clocks for */
+    struct switchover *switchover; /* NULL unless this is one side of that */
     bool is_standby;
     bool promotes;
     bool is_done;
@@ -40,6 +39,10 @@ struct replay {
     struct timeline_file file;          /* that a standby is taking, or a merged one */
     struct moment file_base;            /* The cluster was here when that was chosen. */
     uint64_t staged_bytes;              /* by another tool, at the last look */
+    uint64_t rival_progress;            /* of the tool that this one waits for, likewise */
+    uint64_t rival_ms;                  /* when that last changed */
+    uint64_t idle_ms;                   /* Since then the directory has had nothing later; or 0. */
+    uint64_t promotion_ms;              /* when a promotion began, by the clock of the standby */
     uint64_t leap_ms;                   /* From then on a full backup may bridge a gap. */
     uint64_t search_ms;                 /* So long has this call read the directory in vain. */
     uint64_t scripts_decided;           /* The feed knows the scripts as of this attempt. */
@@ -96,6 +99,11 @@ static inline uint64_t lead_over(const struct replay *r, uint64_t clock, uint64_
     return MAX(r->at.lead, MAX(operations, clock) - clock);
 }
 
+static inline uint32_t interval_of(const struct moment *m)
+{
+    return m->every_ms > 0 ? m->every_ms : REPLAY_USUAL_EVERY_MS;
+}
+
 static inline bool must_flush(const struct replay *r)
 {
     return r->options->restore.flushes && !r->has_flushed && r->restore.number == 0;
@@ -110,6 +118,10 @@ MUST_CHECK enum status replay_read_clock(struct replay *r, uint64_t *out_counter
 MUST_CHECK enum status replay_send_delta(struct replay *r, const struct delta *d);
 /* Takes a step towards the moment of an open file. */
 MUST_CHECK enum status replay_apply(struct replay *r, const struct timeline_file *f);
+/* Leaves a manifest with the standby, from which a switch-over can take a delta (SWITCH-4). */
+MUST_CHECK enum status replay_store_base(struct replay *r, const struct backup_manifest *m);
+/* Has the doctor of the cluster miss the deltas that its source had, until somebody takes them. */
+MUST_CHECK enum status replay_expect_deltas(struct replay *r);
 void replay_close_file(struct replay *r, struct timeline_file *f);
 /* Sets `differs`. It is BUSY while the cluster applies a delta. */
 MUST_CHECK enum status replay_compare_counts(struct replay *r);

@@ -5,6 +5,8 @@
 
 #define GAP_MS 30000u
 #define YIELD_MS 1000u
+/* A switch-over that has shown no progress for so long counts as killed. */
+#define SWITCHOVER_SILENCE_MS 10000u
 #define PAUSE_MS_MIN 250u
 #define PAUSE_MS_MAX 60000u
 #define PAUSE_PER_SEARCH 10u
@@ -21,6 +23,9 @@ static enum status find_file(struct replay *r)
         (void)refuse(r, s, "after `dougong recover` the standby needs the next full backup");
     } else if (r->differs) {
         (void)refuse(r, s, REPLAY_DIFFERS ", so it needs the next full backup");
+    } else if (at->sequence == MOMENT_UNLISTED) {
+        s = timeline_spanning_delta(t, at, &r->file);
+        r->leap_ms = 0;
     } else {
         s = timeline_next_delta(t, at, &r->file);
     }
@@ -82,6 +87,21 @@ static bool yields(struct replay *r)
     return has_rival && !r->promotes && r->staged_bytes != before;
 }
 
+/* Writes wait for a switch-over, so no other delta may get in its way. */
+static bool stands_back(struct replay *r)
+{
+    const struct loading_delta *delta = &order_of(r)->delta;
+    if (!r->at.is_switching && !bookmark_of(&delta->next).is_switching) {
+        return false;
+    }
+    uint64_t progress = delta->attempt + r->restore.survey.bytes;
+    if (progress != r->rival_progress) {
+        r->rival_progress = progress;
+        r->rival_ms = now_ms(r);
+    }
+    return now_ms(r) - r->rival_ms < SWITCHOVER_SILENCE_MS;
+}
+
 /* Both tools have the same default address, so this mistake is easy to make (REPLAY-6). */
 static enum status check_not_source(struct replay *r)
 {
@@ -141,14 +161,38 @@ enum status replay_advance(struct replay *r)
     return replay_flush(r);
 }
 
+/* The tool outlasts switch-overs, and follows whenever its cluster is the standby. */
+static void leave_load(struct replay *r)
+{
+    replay_close_file(r, &r->file);
+    r->restore.number = 0;
+    r->restore.has_pass = false;
+    r->has_flushed = true;
+    r->scripts_decided = SCRIPTS_UNKNOWN;
+    r->stored = (struct backup_settings_text){0};
+    r->idle_ms = r->rival_progress = 0;
+}
+
 static enum status step_behind_source(struct restore *restore)
 {
     struct replay *r = replay_of(restore);
+    const struct loading_order *order = order_of(r);
+    if (order->is_demotion && restore->number != 0 && restore->number != order->number) {
+        leave_load(r);
+    }
     enum status s = restore_check_not_given_up(restore);
     if (s != STATUS_OK) {
         return s;
     }
     bool is_ours = replay_adopt(r, ID_OF_STANDBY, strlen(ID_OF_STANDBY));
+    bool replaces = must_flush(r) && restore->options->accepts_loss;
+    r->result.is_source =
+        is_ours && !replaces &&
+        (has_ended(r) ? r->at.has_switched || order->is_demotion : loading_can_be_undone(order));
+    if (r->result.is_source || (is_ours && !has_ended(r) && stands_back(r))) {
+        r->is_done = true;
+        return STATUS_OK;
+    }
     if (is_ours && has_ended(r)) {
         if (!must_flush(r)) {
             r->result.was_complete = true;
@@ -156,10 +200,14 @@ static enum status step_behind_source(struct restore *restore)
         }
         r->at = (struct bookmark){0};
     } else if (r->at.moment.sequence != 0) {
-        restore->number = order_of(r)->number;
+        restore->number = order->number;
     }
     s = replay_advance(r);
     r->is_done = s == STATUS_NOT_FOUND;
+    if (r->is_done) {
+        r->idle_ms = r->idle_ms > 0 ? r->idle_ms : now_ms(r);
+        r->timeline.accepts_loss = false; /* The operator has not seen later ones. */
+    }
     return r->is_done ? STATUS_OK : s;
 }
 
@@ -184,6 +232,9 @@ enum status replay_follow(struct replay *r)
 {
     uint64_t began_ms = now_ms(r);
     r->is_standby = true;
+    if (!r->has_followed) {
+        r->timeline.accepts_loss = r->options->restore.accepts_loss;
+    }
     enum status s = timeline_list(&r->timeline);
     r->search_ms = now_ms(r) - began_ms;
     s = s == STATUS_OK ? replay_take_steps(r, step_behind_source) : s;

@@ -9,6 +9,7 @@
 #include "base/crc.h"
 #include "base/level.h"
 #include "base/mem.h"
+#include "format/loading.h"
 #include "format/txn_message.h"
 
 /* The pauses between attempts at a step grow. */
@@ -172,6 +173,28 @@ static enum status freeze(struct take *t)
     return STATUS_OK;
 }
 
+static bool has_ancestry(const struct take *t)
+{
+    bool has_level = false;
+    for (uint32_t i = 0; i < t->manifest.range_count; i++) {
+        has_level = has_level || t->groups[i].level >= LEVEL_SWITCHOVER;
+    }
+    return has_level && t->every_ms > 0;
+}
+
+static enum status read_ancestry(struct take *t)
+{
+    struct client_reply reply;
+    enum status s = client_call(t->link, &reply, NULL, "CATALOG ANCESTRY");
+    if (s != STATUS_OK) {
+        return s;
+    }
+    struct decoder d = decoder_of(reply.value.text);
+    ancestry_decode(&d, &t->manifest.ancestry);
+    t->manifest.every_ms = (uint32_t)t->every_ms;
+    return decoder_is_done(&d) ? STATUS_OK : client_refuse_reply(t->link);
+}
+
 /* The metadata group takes no part in transactions, so it is read before and after (BACKUP-4). */
 static enum status cut(void *context)
 {
@@ -192,7 +215,12 @@ static enum status cut(void *context)
     if (s == STATUS_OK && !backup_catalog_is_same(before, after)) {
         return error_set(&t->link->error, STATUS_BUSY, "users or functions change all the time");
     }
-    return s;
+    if (s != STATUS_OK || !has_ancestry(t)) {
+        return s;
+    }
+    /* A standby may be between two cuts, and have a change that was taken back (SWITCH-4). */
+    t->catalog_versions = after.users_version + after.libraries_version;
+    return read_ancestry(t);
 }
 
 /* The scripts may be many, so their version stands for them. It is read before they are. */
@@ -202,7 +230,7 @@ static enum status sum_catalog(void *context)
     struct client_reply reply;
     enum status s = client_call(t->link, &reply, NULL, "CATALOG SCRIPTS VERSION");
     if (s == STATUS_OK) {
-        t->manifest.catalog_crc = (uint64_t)reply.value.integer;
+        t->manifest.catalog_crc = (uint64_t)reply.value.integer + t->catalog_versions;
     }
     if (s == STATUS_OK && t->catalog.size > 0) {
         t->manifest.catalog_crc ^= crc64_jones(0, t->catalog.data, t->catalog.size);
@@ -420,7 +448,8 @@ bool take_has_section(const struct take *t)
 
 static bool is_pause_due(const struct take *t)
 {
-    return t->pause_ms > 0 && t->link->now_ms(t->link) >= t->pause_ms;
+    return (t->pause_ms > 0 && t->link->now_ms(t->link) >= t->pause_ms) ||
+           (t->must_pause != NULL && t->must_pause(t->owner));
 }
 
 /* Lists the rest of the current section, and as many of the next as a download may have. */
@@ -646,6 +675,31 @@ enum status take_note(struct take *t, const char *word, uint64_t number)
     enum status s = client_persist(&t->retry, send_note, &(struct note){t->link, word, number});
     t->retry.patience_ms = patience_ms;
     return s;
+}
+
+struct ancestor_note {
+    struct client_link *link;
+    uint64_t branch;
+    uint64_t time_ms;
+};
+
+static enum status send_ancestor(void *context)
+{
+    const struct ancestor_note *n = context;
+    struct client_reply reply;
+    return client_call(n->link,
+                       &reply,
+                       NULL,
+                       "CATALOG ANCESTRY %" PRIu64 " %" PRIu64,
+                       n->branch,
+                       n->time_ms);
+}
+
+enum status take_note_ancestor(struct take *t, uint64_t branch, uint64_t time_ms)
+{
+    struct ancestor_note note = {t->link, branch, MIN(time_ms, LOAD_TIME_MS_MAX)};
+    end_download(t);
+    return client_persist(&t->retry, send_ancestor, &note);
 }
 
 enum status backup_take_done(struct client_link *link, const struct backup_take_options *options)

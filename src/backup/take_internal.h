@@ -23,12 +23,15 @@ struct take {
     struct backup_take_options options;
     uint64_t every_ms; /* 0 unless it is a follower's */
     uint64_t pause_ms; /* Unless this is 0, copying pauses from that time of the link on. */
+    bool (*must_pause)(void *owner); /* Unless it is NULL, it can end that wait early. */
+    void *owner;
     uint64_t id;
     struct backup_manifest manifest;
     struct cut_summary groups[LIMIT_GROUPS]; /* one for each range of the manifest */
     struct buf catalog;                      /* the records of users and libraries */
     struct buf records;                      /* received, and not written yet */
     struct backup_versions versions;
+    uint64_t catalog_versions; /* their sum from LEVEL_SWITCHOVER on, and otherwise 0 */
     uint64_t script_cursor;
     struct buf lost; /* the groups that have failed the last probe, as the cluster lists them */
     struct cut_request request; /* Its position and selection are valid only in `encoded`. */
@@ -54,6 +57,11 @@ void take_destroy(struct take *t);
 /* Freezes the groups, and fills in the manifest of a full or an incremental backup. */
 MUST_CHECK enum status take_cut(struct take *t);
 
+/* Fails unless each group of the cut keeps a history. It is BUSY if they are about to. */
+MUST_CHECK enum status take_check_history(struct take *t);
+/* Has the cluster note that it descends from a cut of this branch (format/ancestry.h). */
+MUST_CHECK enum status take_note_ancestor(struct take *t, uint64_t branch, uint64_t time_ms);
+
 /* Forgets all sections. */
 void take_plan_anew(struct take *t);
 /* Adds a section, whose selection is at the end of t->selections. */
@@ -77,13 +85,13 @@ MUST_CHECK enum status take_note(struct take *t, const char *word, uint64_t numb
 void take_end(struct take *t, bool is_complete);
 
 /*
- * Reads the histories from the base to the cut, and plans the sections of a delta. If there can be
- * none, it returns OK with the reason in `obstacle`, whose code is OK otherwise.
+ * Reads the histories from the base to the cut, and plans the sections and the manifest of a delta.
+ * If there can be none, it returns OK with the reason in `obstacle`, whose code is OK otherwise.
  */
 MUST_CHECK enum status take_plan_delta(struct take *t,
                                        const struct backup_manifest *base,
                                        uint64_t memory_max,
-                                       uint32_t *out_flushed,
+                                       struct backup_manifest *out_manifest,
                                        struct error *obstacle);
 
 #endif

@@ -101,11 +101,7 @@ static enum status identify(struct timeline *t, struct timeline_file *f)
 {
     const struct backup_manifest *m = backup_chain_manifest(f->chain);
     struct backup_file own = backup_file_of(m);
-    struct moment moment = {.sequence = own.sequence,
-                            .time_ms = own.time_ms,
-                            .operations = backup_chain_summary(f->chain)->operations};
-    memcpy(moment.id, m->id, sizeof moment.id);
-    memcpy(moment.cluster, m->cluster, sizeof moment.cluster);
+    struct moment moment = moment_of(m);
     if (own.sequence != f->name.sequence || own.time_ms != f->name.time_ms ||
         own.is_delta != f->name.is_delta) {
         return error_set(t->error,
@@ -490,6 +486,23 @@ void timeline_review(struct timeline *t, struct timeline_review *r)
 
 /* ---- going on from a moment ------------------------------------------------------------------ */
 
+/* The text names no file, so that it stays the same while more of them come. */
+static enum status check_no_loss(struct timeline *t,
+                                 const struct moment *at,
+                                 const struct timeline_file *later)
+{
+    const char *loss = moment_find_loss(at, backup_chain_manifest(later->chain));
+    if (loss == NULL || t->accepts_loss) {
+        return STATUS_OK;
+    }
+    return error_set(
+        t->error,
+        STATUS_INCOMPLETE,
+        "the source may lack writes that the standby has from %s, since %s; " TIMELINE_DECIDE,
+        timestamp_text(at->time_ms).text,
+        loss);
+}
+
 static enum status open_successor(struct timeline *t,
                                   const struct moment *at,
                                   struct timeline_file *f)
@@ -505,7 +518,11 @@ static enum status open_successor(struct timeline *t,
         }
         struct moment base = base_of(f);
         if (moment_equal(&base, at) && is_same_cluster(&base, at)) {
-            return STATUS_OK;
+            s = check_no_loss(t, at, f);
+            if (s != STATUS_OK) {
+                timeline_close(t, f);
+            }
+            return s;
         }
         timeline_close(t, f);
         bool is_outdated = is_same_cluster(&base, at) && f->moment.operations < at->operations;
@@ -519,27 +536,32 @@ static enum status open_successor(struct timeline *t,
     return s;
 }
 
+static bool is_later(const struct moment *m, const struct moment *at)
+{
+    if (at->sequence == MOMENT_UNLISTED) {
+        return m->position > at->position || m->time_ms > at->time_ms;
+    }
+    return m->operations > at->operations ||
+           (m->sequence > at->sequence && m->time_ms >= at->time_ms);
+}
+
 /* Returns OK if a file is later than the moment, and NOT_FOUND if not (REPLAY-4). */
 static enum status check_later(struct timeline *t, const struct moment *at, struct backup_file name)
 {
     struct timeline_file f = {.name = name};
     enum status s = read_manifest(t, &f);
+    if (s == STATUS_OK && at->sequence == 0) {
+        s = check_one_cluster(t, &f, TIMELINE_LATEST);
+    } else if (s == STATUS_OK && !is_same_cluster(&f.moment, at)) {
+        s = error_set(t->error,
+                      STATUS_INVALID,
+                      "%s is of another cluster than the standby's data",
+                      backup_file_name(name).text);
+    } else if (s == STATUS_OK) {
+        s = is_later(&f.moment, at) ? check_no_loss(t, at, &f) : STATUS_NOT_FOUND;
+    }
     timeline_close(t, &f);
-    if (s != STATUS_OK) {
-        return s;
-    }
-    if (at->sequence == 0) {
-        return check_one_cluster(t, &f, TIMELINE_LATEST);
-    }
-    if (!is_same_cluster(&f.moment, at)) {
-        return error_set(t->error,
-                         STATUS_INVALID,
-                         "%s is of another cluster than the standby's data",
-                         backup_file_name(name).text);
-    }
-    bool is_later = f.moment.operations > at->operations ||
-                    (name.sequence > at->sequence && name.time_ms >= at->time_ms);
-    return is_later ? STATUS_OK : STATUS_NOT_FOUND;
+    return s;
 }
 
 /* No delta follows the moment. Returns NOT_FOUND if that is because nothing does. */
@@ -575,6 +597,41 @@ enum status timeline_next_delta(struct timeline *t,
         *out_file = next;
     }
     return s == STATUS_NOT_FOUND ? check_end(t, at) : s;
+}
+
+/* The last file shows that nothing is lost, and the ids lead back from there. */
+enum status timeline_spanning_delta(struct timeline *t,
+                                    const struct moment *at,
+                                    struct timeline_file *out_file)
+{
+    const struct backup_file *last = last_until(t, TIMELINE_LATEST);
+    bool accepts_loss = t->accepts_loss;
+    t->accepts_loss = false; /* After a loss only a full backup fits. */
+    enum status s = last != NULL ? check_later(t, at, *last) : STATUS_NOT_FOUND;
+    t->accepts_loss = accepts_loss;
+    if (s != STATUS_OK) {
+        return s;
+    }
+    struct front cut =
+        peek(t, (struct backup_file){last->sequence, last->time_ms, .is_delta = true});
+    while (cut.base.sequence != 0) {
+        struct backup_file name = delta_of(&cut.base);
+        name.is_delta = is_listed(t, name);
+        struct front before = peek(t, name);
+        if (!moment_equal(&before.moment, &cut.base)) {
+            break;
+        }
+        if (!moment_precedes(at, &before.moment)) {
+            reached("replay: a delta spans the moment of a switch-over");
+            *out_file = (struct timeline_file){.name = delta_of(&cut.moment)};
+            return timeline_open(t, out_file);
+        }
+        cut = before;
+    }
+    return error_set(t->error,
+                     STATUS_INCOMPLETE,
+                     "no delta leads on from the moment of the switch-over, so the standby needs "
+                     "the next full backup");
 }
 
 enum status timeline_later_full(struct timeline *t,

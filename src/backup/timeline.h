@@ -11,26 +11,16 @@
 
 #include "backup/chain.h"
 #include "backup/directory.h"
+#include "backup/moment.h"
 
 #define TIMELINE_LATEST UINT64_MAX
 /* The tool is silent while it reads the files of one merge. */
 #define TIMELINE_MERGED_MAX 1024u
 /* A review only counts further faults. With a wrong key, each file has one. */
 #define TIMELINE_FAULTS_SHOWN 20u
-
-/* This is the state that a cluster had at a cut. */
-struct moment {
-    uint8_t id[BACKUP_ID_BYTES];
-    uint8_t cluster[BACKUP_ID_BYTES];
-    uint64_t sequence; /* 0 stands for no moment. */
-    uint64_t time_ms;
-    uint64_t operations; /* the highest of all groups */
-};
-
-static inline bool moment_equal(const struct moment *a, const struct moment *b)
-{
-    return a->sequence == b->sequence && memcmp(a->id, b->id, sizeof a->id) == 0;
-}
+#define TIMELINE_DECIDE                                                                            \
+    "with --accept-loss, `dougong restore DIR --promote` opens the standby as it is, and "         \
+    "--follow lets it lose them too"
 
 struct timeline_file {
     struct backup_file name;
@@ -50,6 +40,7 @@ struct timeline {
     struct error *error;
     size_t held_files_max;
     size_t merged_max;
+    bool accepts_loss; /* A later file may lack writes of the moment that it follows. */
     struct backup_listing listing;
     /* The path begins with the file of its moment, and goes back to a full backup, which is open.
      */
@@ -91,6 +82,10 @@ MUST_CHECK enum status timeline_find_path(struct timeline *t, uint64_t time_ms);
 MUST_CHECK enum status timeline_next_delta(struct timeline *t,
                                            const struct moment *at,
                                            struct timeline_file *out_file);
+/* Works like that for a moment of a switch-over, which lies between two cuts (SWITCH-4). */
+MUST_CHECK enum status timeline_spanning_delta(struct timeline *t,
+                                               const struct moment *at,
+                                               struct timeline_file *out_file);
 /*
  * Opens one delta that stands for an open one and some that follow it: on the path if there is one,
  * and otherwise in the directory. Returns false if the first has to go alone, so that a fault is

@@ -341,6 +341,16 @@ static const struct verb verbs[] = {
         .options = options_restore_table,
     },
     {
+        .name = "switchover",
+        .usage = " --source HOST:PORT [options]",
+        .summary = "lets a standby and its source change roles",
+        .about =
+            "stops the writes of the source, brings the last of them to the standby of\n"
+            "--connect, and opens that. The source becomes its standby, so the way back is\n"
+            "the same command with the addresses swapped. If it is interrupted, run it again.\n",
+        .options = options_switchover_table,
+    },
+    {
         .name = "rescue",
         .usage = " --data DIR FILE --accept-loss [options]",
         .summary = "makes a backup from the survivors of a lost majority",

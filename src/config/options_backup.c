@@ -166,6 +166,27 @@ enum status options_parse_restore(struct command_line *line, struct options_rest
     return s == STATUS_OK ? options_settle_access(&o->access, &line->error) : s;
 }
 
+enum status options_parse_switchover(struct command_line *line, struct options_switchover *o)
+{
+    *o = (struct options_switchover){0};
+    struct parser p = {.table = options_switchover_table, .to = o};
+    enum status s = parser_run(&p, line);
+    if (s != STATUS_OK) {
+        return s;
+    }
+    if (o->source.connect == NULL) {
+        return options_refuse(
+            &line->error,
+            "name the cluster that takes writes now with --source, and its standby with --connect");
+    }
+    o->has_lock_delay = has_value(&p, "--lock-delay");
+    s = options_settle_access(&o->source, &line->error);
+    if (s != STATUS_OK) {
+        return options_blame_source("--source", s, &line->error);
+    }
+    return options_settle_access(&o->access, &line->error);
+}
+
 enum status options_parse_recover(struct command_line *line, struct options_recover *o)
 {
     *o = (struct options_recover){0};

@@ -54,6 +54,16 @@ struct options_restore {
     bool promotes;
 };
 
+/* `dougong switchover --source HOST:PORT` */
+struct options_switchover {
+    struct options_access access; /* of the standby */
+    struct options_access source;
+    uint32_t lock_delay_ms;
+    bool has_lock_delay;
+    bool keeps_settings;
+    bool aborts;
+};
+
 /* `dougong recover NODE...` */
 struct options_recover {
     struct options_access access;
@@ -102,6 +112,8 @@ struct options_export {
 
 MUST_CHECK enum status options_parse_backup(struct command_line *line, struct options_backup *o);
 MUST_CHECK enum status options_parse_restore(struct command_line *line, struct options_restore *o);
+MUST_CHECK enum status options_parse_switchover(struct command_line *line,
+                                                struct options_switchover *o);
 MUST_CHECK enum status options_parse_recover(struct command_line *line, struct options_recover *o);
 MUST_CHECK enum status options_parse_rescue(struct command_line *line, struct options_rescue *o);
 MUST_CHECK enum status options_parse_import(struct command_line *line, struct options_import *o);

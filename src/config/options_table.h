@@ -83,6 +83,7 @@ extern const struct option options_lock_table[];
 extern const struct option options_backup_table[];
 extern const struct option options_restore_table[];
 extern const struct option options_rescue_table[];
+extern const struct option options_switchover_table[];
 extern const struct option options_recover_table[];
 extern const struct option options_import_table[];
 extern const struct option options_export_table[];

@@ -30,6 +30,20 @@
     {"--pass-file", "FILE", OPTION_TEXT, offsetof(struct options, access.pass_file),               \
      .help = "read the password from the first line of a file."}
 
+/* The verbs that talk to a second server have these. */
+#define SOURCE_TLS_OPTIONS(options)                                                                \
+    {"--source-tls", NULL, OPTION_FLAG, offsetof(struct options, source.is_tls),                   \
+     .help = "use TLS with the source."},                                                          \
+    {"--source-cacert", "FILE", OPTION_TLS, offsetof(struct options, source.tls),                  \
+     .setting = TLS_CA_CERT_FILE,                                                                  \
+     .help = "the authority of the source's certificate. Default: those of the system."},          \
+    {"--source-cert", "FILE", OPTION_TLS, offsetof(struct options, source.tls),                    \
+     .setting = TLS_CLIENT_CERT_FILE,                                                              \
+     .help = "a client's certificate for the source."},                                            \
+    {"--source-key", "FILE", OPTION_TLS, offsetof(struct options, source.tls),                     \
+     .setting = TLS_CLIENT_KEY_FILE,                                                               \
+     .help = "the key of --source-cert."}
+
 static const char force_help[] = "go on even if too few copies are left, such as two of three.";
 static const char no_wait_help[] = "return as soon as the cluster has taken the order.";
 
@@ -173,8 +187,9 @@ const struct option options_restore_table[] = {
              "that is in force, and 0 lifts it"},
     {"--accept-loss", NULL, OPTION_FLAG, offsetof(struct options_restore, accepts_loss),
      .help = "go on even if a rescued or partial backup lacks some slots, if --promote cannot\n"
-             "apply all files, if --abort would empty a standby, or --follow --flush a cluster\n"
-             "that was promoted or restored."},
+             "apply all files or has no last delta, if --follow finds that the source has lost\n"
+             "writes, if --abort would empty a standby, or --follow --flush a cluster that was\n"
+             "promoted or restored."},
     {"--flush", NULL, OPTION_FLAG, offsetof(struct options_restore, flushes),
      .help = "first delete all keys, functions, marks, named locks and znodes of the cluster, as\n"
              "after a rehearsal. The backup's users replace the cluster's."},
@@ -191,6 +206,28 @@ const struct option options_restore_table[] = {
     {"--open", NULL, OPTION_FLAG, offsetof(struct options_restore, opens),
      .help = "open a cluster that was started with --await-restore, and leave it empty. No FILE."},
     CONNECT_OPTIONS(options_restore),
+    {.name = NULL},
+};
+
+const struct option options_switchover_table[] = {
+    {"--source", "HOST:PORT", OPTION_TEXT, offsetof(struct options_switchover, source.connect),
+     .help = "the cluster that takes writes now, in the forms of --connect. Required."},
+    {"--abort", NULL, OPTION_FLAG, offsetof(struct options_switchover, aborts),
+     .help = "give up an interrupted switch-over, and let the source take writes again."},
+    {"--lock-delay", "TIME", OPTION_DURATION, offsetof(struct options_switchover, lock_delay_ms),
+     .max = LIMIT_LEASE_MS, .blocks = true,
+     .help = "how long the former standby grants no named lock and begins no ZooKeeper session.\n"
+             "Default: the longest lease that the source has ended."},
+    {"--keep-settings", NULL, OPTION_FLAG, offsetof(struct options_switchover, keeps_settings),
+     .help = "leave the standby its own settings, such as maxmemory, instead of the source's."},
+    SOURCE_TLS_OPTIONS(options_switchover),
+    {"--source-user", "NAME", OPTION_TEXT, offsetof(struct options_switchover, source.user),
+     .help = "the user at the source. Without a login of its own, it gets the standby's."},
+    {"--source-pass-file", "FILE", OPTION_TEXT,
+     offsetof(struct options_switchover, source.pass_file),
+     .help = "read the password of the source from the first line of a file. Default: the\n"
+             "environment variable DOUGONG_SOURCE_AUTH."},
+    CONNECT_OPTIONS(options_switchover),
     {.name = NULL},
 };
 
@@ -250,17 +287,7 @@ const struct option options_import_table[] = {
              "stopped. Several servers may be listed with commas. The cluster may have keys, but\n"
              "no znodes. With a path, as in zk1:2181,zk2:2181/kafka, only that subtree is\n"
              "copied, and the rest of both trees may be in use."},
-    {"--source-tls", NULL, OPTION_FLAG, offsetof(struct options_import, source.is_tls),
-     .help = "use TLS with the source."},
-    {"--source-cacert", "FILE", OPTION_TLS, offsetof(struct options_import, source.tls),
-     .setting = TLS_CA_CERT_FILE,
-     .help = "the authority of the source's certificate. Default: those of the system."},
-    {"--source-cert", "FILE", OPTION_TLS, offsetof(struct options_import, source.tls),
-     .setting = TLS_CLIENT_CERT_FILE,
-     .help = "a client's certificate for the source."},
-    {"--source-key", "FILE", OPTION_TLS, offsetof(struct options_import, source.tls),
-     .setting = TLS_CLIENT_KEY_FILE,
-     .help = "the key of --source-cert."},
+    SOURCE_TLS_OPTIONS(options_import),
     {"--source-user", "NAME", OPTION_TEXT, offsetof(struct options_import, source.user),
      .help = "the user at the source, if not `default`. For ZooKeeper, that of a digest."},
     {"--source-sasl", NULL, OPTION_FLAG, offsetof(struct options_import, uses_sasl),

@@ -372,7 +372,7 @@ static const struct {
     {"lock", lock_run},     {"restore", restore_run}, {"ring", ring_run},
     {"split", split_run},   {"recover", recover_run}, {"prefer", prefer_run},
     {"copies", copies_run}, {"backup", backup_run},   {"drain", order_run},
-    {"remove", order_run},  {"rekey", rekey_run},
+    {"remove", order_run},  {"rekey", rekey_run},     {"switchover", switchover_run},
 };
 
 static bool is_one_of(const char *word, const char *a, const char *b, const char *c)

@@ -1,9 +1,11 @@
 /* `dougong backup FILE` writes a backup of a running cluster, and --follow goes on doing so. */
+#include <errno.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
+#include <unistd.h>
 
 #include "backup/follow.h"
 #include "backup/take.h"
@@ -176,6 +178,8 @@ static enum status run(struct job *j, struct error *error)
 
 /* ---- following ------------------------------------------------------------------------------- */
 
+static volatile sig_atomic_t is_stop_wanted;
+
 static void draw(void *owner, uint8_t *out_bytes, size_t size)
 {
     (void)owner;
@@ -188,7 +192,7 @@ static void on_written(void *owner, const struct backup_writer *writer)
 {
     struct job *j = owner;
     const struct backup_manifest *m = backup_writer_manifest(writer);
-    if (!m->is_delta || !j->has_written || j->trouble.code != STATUS_OK) {
+    if (!m->is_delta || !j->has_written || j->trouble.code != STATUS_OK || is_stop_wanted != 0) {
         progress_end();
         (void)fprintf(stderr,
                       "%s: %s of %s%s\n",
@@ -211,11 +215,26 @@ static void on_warning(void *owner, const char *text)
     }
 }
 
-/* A file has no name until it is whole, so there is nothing to finish. */
+/* A wrapper such as timeout may pass one SIGTERM on twice, so only Ctrl-C gives the delta up. */
 static void on_stop(int number)
 {
-    (void)number;
-    _Exit(EXIT_SUCCESS);
+    static const char text[] = "dougong: writing a last delta; Ctrl-C gives that up\n";
+    if (number == SIGINT && is_stop_wanted != 0) {
+        _Exit(EXIT_FAILURE);
+    }
+    is_stop_wanted = 1;
+    if (number == SIGINT) {
+        int cause = errno;
+        ssize_t written = write(STDERR_FILENO, text, sizeof text - 1);
+        (void)written;
+        errno = cause;
+    }
+}
+
+static bool is_stopping(void *owner)
+{
+    (void)owner;
+    return is_stop_wanted != 0;
 }
 
 static volatile sig_atomic_t is_full_wanted;
@@ -265,6 +284,7 @@ static enum status follow(struct job *j, struct error *error)
                                             .written = on_written,
                                             .warn = on_warning,
                                             .wants_full = wants_full,
+                                            .is_stopping = is_stopping,
                                             .block_bytes = OUTPUT_BLOCK_BYTES};
     ensure(signal(SIGUSR1, on_full_wanted) != SIG_ERR);
     ensure(signal(SIGTERM, on_stop) != SIG_ERR && signal(SIGINT, on_stop) != SIG_ERR);
@@ -275,7 +295,7 @@ static enum status follow(struct job *j, struct error *error)
         return s;
     }
     struct backup_follower *f = backup_follower_create(&j->link.port, &options);
-    while (!is_final(j, s = step(j, f, options.directory))) {
+    while (!is_final(j, s = step(j, f, options.directory)) && !is_stopping(j)) {
         if (s != STATUS_OK) {
             error_join(error,
                        s,
@@ -283,6 +303,11 @@ static enum status follow(struct job *j, struct error *error)
                                             : "trying again");
             on_warning(j, error->text);
         }
+    }
+    if (!is_final(j, s) && (s = backup_follower_finish(f)) != STATUS_OK) {
+        (void)error_wrap(error,
+                         s,
+                         "there is no last delta, so the latest writes may be in no file");
     }
     backup_follower_destroy(f);
     directory_close(options.directory);

@@ -42,6 +42,7 @@ verbs_lib = static_library(
         'ring_svg.c',
         'show.c',
         'split.c',
+        'switchover.c',
         'usage.c',
         'verify.c',
     ),

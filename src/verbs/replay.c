@@ -41,6 +41,7 @@ static void stop(int number)
 static enum status follow(struct replay *r, struct client_link *link)
 {
     struct error said = {.code = STATUS_BUSY};
+    bool was_source = false;
     (void)signal(SIGTERM, stop);
     (void)signal(SIGINT, stop);
     /* A wrong address is no reason to wait. */
@@ -50,7 +51,13 @@ static enum status follow(struct replay *r, struct client_link *link)
     }
     while ((s = replay_follow(r)) == STATUS_OK || s == STATUS_IO || s == STATUS_BUSY) {
         progress_end();
-        if (s == STATUS_OK && said.code != STATUS_OK) {
+        bool is_source = replay_result(r)->is_source;
+        bool is_news = s == STATUS_OK && (said.code != STATUS_OK || is_source != was_source);
+        was_source = is_source;
+        if (is_news && is_source) {
+            progress_note(
+                "the cluster is the source now; this tool waits for the next switch-over");
+        } else if (is_news) {
             (void)printf("the standby is at %s, and follows\n",
                          timestamp_text(replay_result(r)->time_ms).text);
             (void)fflush(stdout);
@@ -81,6 +88,8 @@ static enum status report(enum status s, const struct replay *r, const char *dee
                      moment.text);
         return s;
     }
+    progress_note("the doctor will miss this cluster's deltas, unless `dougong backup --follow` "
+                  "writes them into a directory of its own");
     (void)printf("%s the moment %s; the cluster serves", deed, moment.text);
     if (result->lock_delay_ms > 0) {
         (void)printf(", and grants locks in %g s", (double)result->lock_delay_ms / SECOND_MS);
@@ -116,7 +125,12 @@ enum status replay_run(const struct options_restore *o,
     } else if (o->follows) {
         s = follow(r, link);
     } else if (o->promotes) {
-        s = report(replay_promote(r), r, "promoted at");
+        s = replay_promote(r);
+        if (s == STATUS_OK && !replay_result(r)->has_last_delta &&
+            !replay_result(r)->was_complete) {
+            progress_note("no last delta has come, so any later writes of the source are lost");
+        }
+        s = report(s, r, "promoted at");
     } else {
         s = report(replay_until(r, until_ms), r, "restored to");
     }

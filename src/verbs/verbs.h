@@ -18,6 +18,7 @@ int restore_run(struct command_line *line);
 int ring_run(struct command_line *line);
 int copies_run(struct command_line *line);
 int prefer_run(struct command_line *line);
+int switchover_run(struct command_line *line);
 int recover_run(struct command_line *line);
 int split_run(struct command_line *line);
 

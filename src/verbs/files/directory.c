@@ -26,6 +26,7 @@ struct directory {
     int fd; /* It holds the lock. */
     enum directory_use use;
     uint64_t free_bytes_min;
+    unsigned open_outputs;
     unsigned first_failures;
     bool has_committed;
     bool had_backups; /* at the start */
@@ -160,6 +161,19 @@ static void close_file(struct backup_directory *d, struct backup_source *source)
     file_destroy(container_of(source, struct file, source));
 }
 
+/* Any process can see this lock without taking it, and it ends with its holder. */
+static void show_writing(const struct directory *d)
+{
+    struct flock lock = {.l_type = d->open_outputs > 0 ? F_RDLCK : F_UNLCK};
+    (void)fcntl(d->fd, F_OFD_SETLK, &lock);
+}
+
+static bool is_being_written(struct backup_directory *d)
+{
+    struct flock lock = {.l_type = F_WRLCK};
+    return fcntl(directory_of(d)->fd, F_OFD_GETLK, &lock) == 0 && lock.l_type == F_RDLCK;
+}
+
 static enum status create_file(struct backup_directory *d,
                                const char *name,
                                struct backup_sink **out_sink,
@@ -173,14 +187,17 @@ static enum status create_file(struct backup_directory *d,
         file_destroy(f);
         return judge(directory_of(d), s, error);
     }
+    directory_of(d)->open_outputs++;
+    show_writing(directory_of(d));
     *out_sink = &f->sink;
     return STATUS_OK;
 }
 
 static void discard_file(struct backup_directory *d, struct backup_sink *sink)
 {
-    (void)d;
     file_destroy(container_of(sink, struct file, sink));
+    directory_of(d)->open_outputs--;
+    show_writing(directory_of(d));
 }
 
 static enum status commit_file(struct backup_directory *d,
@@ -263,6 +280,7 @@ enum status directory_open(const char *path,
                                         .commit = commit_file,
                                         .discard = discard_file,
                                         .remove = remove_file,
+                                        .is_being_written = is_being_written,
                                         .name = path};
     enum status s = use == DIRECTORY_WRITE ? take_over(d, error) : STATUS_OK;
     if (s != STATUS_OK) {
