@@ -93,7 +93,7 @@ static enum status end_listed(struct client_link *l)
     return s;
 }
 
-/* The operator's own commands tell the waiters and respect fences. A second round lifts a DELAY. */
+/* Only a held flush ends the leases by itself. A second round here lifts a DELAY. */
 static enum status end_leases(struct flush *f)
 {
     struct client_link *l = f->link;
@@ -123,13 +123,36 @@ static void announce(const struct flush *f)
                    f->sum.leases,
                    f->options->takes_tree ? " and znodes" : "");
     f->options->note(line);
+    if (f->sum.level < LEVEL_CHECKED_LOADS) {
+        f->options->note("until all nodes are upgraded, a client that writes can prevent the load");
+    }
+}
+
+/* A hold keeps clients out until the load begins (LOAD-15). */
+static bool can_hold(const struct flush *f)
+{
+    return f->sum.level >= LEVEL_CHECKED_LOADS;
+}
+
+static enum status give_up(struct flush *f, struct bytes id)
+{
+    struct client_reply reply;
+    struct bytes args[] = {bytes_of_text("DOUGONG"),
+                           bytes_of_text("LOAD"),
+                           bytes_of_text("ABORT"),
+                           id,
+                           bytes_of_text("HOLD")};
+    f->options->note("--flush gives up an unfinished restore or import");
+    enum status s = f->link->send(f->link, args, COUNT_OF(args) - !can_hold(f));
+    return s == STATUS_OK ? client_receive(f->link, &reply) : s;
 }
 
 static enum status send_flush(struct flush *f, uint32_t latest)
 {
     struct client_reply reply;
     const char *tree = f->options->takes_tree ? " ZNODES" : "";
-    return client_call(f->link, &reply, NULL, "LOAD FLUSH %" PRIu32 "%s", latest, tree);
+    const char *hold = can_hold(f) ? " HOLD" : "";
+    return client_call(f->link, &reply, NULL, "LOAD FLUSH %" PRIu32 "%s%s", latest, tree, hold);
 }
 
 /* No lock is broken for a flush that is forbidden. One that names no load is judged, but fails. */
@@ -148,7 +171,6 @@ static enum status check_rights(struct flush *f)
 /* Returns NOT_FOUND if the caller's own load is under way. */
 static enum status prepare(struct flush *f)
 {
-    struct client_reply reply;
     enum status s = look(f);
     const struct loading_state state = f->sum.state;
     struct bytes id = loading_id(&state.order);
@@ -166,14 +188,22 @@ static enum status prepare(struct flush *f)
     if (loading_is_unsettled(&state)) {
         return error_set(&f->link->error, STATUS_BUSY, "another load is beginning or ending");
     }
+    if (!f->options->takes_tree && !loading_is_closed(&state) && f->sum.keys[DATABASE_ZNODES] > 0) {
+        return error_set(&f->link->error,
+                         STATUS_EXISTS,
+                         "an import from ZooKeeper is unfinished, so nothing was deleted; finish "
+                         "it, or give it up with `dougong restore --abort`");
+    }
     s = check_rights(f);
     if (s != STATUS_OK) {
         return s;
     }
     announce(f);
     if (loading_is_closed(&state)) {
-        f->options->note("--flush gives up an unfinished restore or import");
-        return client_call(f->link, &reply, &id, "LOAD ABORT");
+        return give_up(f, id);
+    }
+    if (can_hold(f)) {
+        return STATUS_OK;
     }
     s = end_leases(f);
     f->sum.state = state; /* A load that has begun meanwhile is not the one that was announced. */

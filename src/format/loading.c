@@ -5,6 +5,7 @@
 /* From LEVEL_RESTORED_SETTINGS on, the phase of an order may have this bit. */
 #define PHASE_IS_AWAITED 0x80u
 #define PHASE_IS_DEMOTION 0x20u /* from LEVEL_SWITCHOVER on */
+#define PHASE_IS_HELD 0x10u     /* from LEVEL_CHECKED_LOADS on */
 /* The others are of LEVEL_HISTORY. Each says that more fields follow. */
 #define PHASE_TAKES_DELTAS 0x40u
 #define STATE_HAS_COPIES 0x02u
@@ -128,7 +129,8 @@ void loading_order_append(struct buf *out, const struct loading_order *o)
     buf_append_u8(out,
                   (uint8_t)(o->phase | (o->is_awaited ? PHASE_IS_AWAITED : 0) |
                             (o->takes_deltas ? PHASE_TAKES_DELTAS : 0) |
-                            (o->is_demotion ? PHASE_IS_DEMOTION : 0)));
+                            (o->is_demotion ? PHASE_IS_DEMOTION : 0) |
+                            (o->is_held ? PHASE_IS_HELD : 0)));
     buf_append_u64(out, o->floor);
     buf_append_u64(out, o->time_ms);
     buf_append_u32(out, o->lock_delay_ms);
@@ -146,10 +148,11 @@ void loading_order_decode(struct decoder *d, struct loading_order *out)
     }
     uint8_t phase = decode_u8(d);
     out->is_awaited = (phase & PHASE_IS_AWAITED) != 0;
+    out->is_held = (phase & PHASE_IS_HELD) != 0;
     out->takes_deltas = (phase & PHASE_TAKES_DELTAS) != 0;
     out->is_demotion = (phase & PHASE_IS_DEMOTION) != 0;
     decoder_require(d, out->takes_deltas || !out->is_demotion);
-    phase &= (uint8_t) ~(PHASE_IS_AWAITED | PHASE_IS_DEMOTION | PHASE_TAKES_DELTAS);
+    phase &= (uint8_t) ~(PHASE_IS_AWAITED | PHASE_IS_HELD | PHASE_IS_DEMOTION | PHASE_TAKES_DELTAS);
     out->floor = decode_u64(d);
     out->time_ms = decode_u64(d);
     out->lock_delay_ms = decode_u32(d);

@@ -11,7 +11,8 @@
  * proves the cluster empty, and always goes through REFUSING (LOAD-12).
  *
  * A *flush*, the load of the id LOAD_ID_FLUSH, goes the same way. But groups close for it whatever
- * they hold, so its abort empties the cluster (LOAD-13).
+ * they hold, so its abort empties the cluster (LOAD-13). If that abort is *held*, the cluster then
+ * awaits the next load, but does not hand the wait on (LOAD-15).
  *
  * A load that *takes deltas* goes from moment to moment of another cluster while it is LOADING.
  * Once it serves reads, it is a *standby*. Each attempt at a delta has these stages (STANDBY-2):
@@ -103,6 +104,7 @@ struct loading_order {
     uint32_t number; /* It rises with each load of the cluster, and is 0 before the first. */
     enum loading_phase phase;
     bool is_awaited; /* An abort does not let clients in. */
+    bool is_held;    /* Nor does this, but it binds no later load. */
     uint8_t id_size;
     uint8_t id[LOAD_ID_BYTES_MAX];
     bool takes_deltas;
@@ -187,7 +189,7 @@ static inline bool loading_is_closed(const struct loading_state *s)
 
 static inline bool loading_awaits(const struct loading_state *s)
 {
-    return s->order.phase == LOAD_ABORTED && s->order.is_awaited;
+    return s->order.phase == LOAD_ABORTED && (s->order.is_awaited || s->order.is_held);
 }
 
 static inline bool loading_shuts_out(const struct loading_state *s)
@@ -205,6 +207,11 @@ static inline bool loading_is_restore(const struct loading_order *o)
 static inline bool loading_owns_tree(const struct loading_state *s)
 {
     return loading_is_closed(s) && loading_is_restore(&s->order);
+}
+
+static inline bool loading_shuts_tree(const struct loading_state *s)
+{
+    return loading_shuts_out(s) && (loading_is_restore(&s->order) || s->order.is_awaited);
 }
 
 static inline bool loading_takes_deltas(const struct loading_state *s)

@@ -29,7 +29,8 @@ static struct bytes intrude(struct restorer *r, struct bytes commands, size_t co
     bool was_closed = before == RESTORER_CLOSED && r->phase == before && r->loads == loads;
     if (tool_is_served(replies)) {
         bool is_awaited = t->faults->network->machines[0]->options.awaits_restore;
-        if ((was_closed && r->aborts == 0) || (is_awaited && r->phase < RESTORER_ENDING)) {
+        if ((was_closed && r->aborts == 0) ||
+            ((is_awaited || r->is_held) && r->phase < RESTORER_ENDING)) {
             world_fail(t->world, "a client is served while the cluster loads");
         }
         return replies;
@@ -141,6 +142,9 @@ static void on_sent(struct tool *t, const struct bytes *args, size_t arg_count)
     } else if (r->awaits_abort) {
         r->phase = RESTORER_EMPTY;
         r->aborts++;
+        r->is_held = false;
+    } else if (is_load && bytes_equal_text(args[2], "FLUSH")) {
+        r->is_held = bytes_equal_text(args[arg_count - 1], "HOLD");
     } else if (is_load && bytes_equal_text(args[2], "END")) {
         r->phase = RESTORER_ENDING;
     }
@@ -194,12 +198,14 @@ static void rehearse(struct restorer *r)
     struct flush_options options = {"", ignore_note, PATIENCE_MS, prng_chance(&t->prng, 500)};
     bool is_written =
         tool_is_served(tool_ask(t, bytes_of_text(OUTSIDER_SELECT "MSET a 1 b 1 c 1 d 1\n"), 2));
+    (void)tool_ask(t, bytes_of_text("LOCK.ACQUIRE rehearsed me TTL 1000 DELAY 500\n"), 1);
     enum status s = STATUS_IO;
     while (s != STATUS_OK && s != STATUS_UNSUPPORTED && !tool_must_end(t)) {
         tool_sleep(t, prng_below(&t->prng, GAP_US_MAX));
         s = backup_flush(&t->link, &options);
     }
-    if (s == STATUS_OK && is_written) {
+    r->is_held = r->is_held && s == STATUS_OK;
+    if (s == STATUS_OK && is_written && !r->is_held) {
         struct bytes told = tool_insist(t, bytes_of_text(OUTSIDER_SELECT "DBSIZE\n"), 2);
         if (tool_is_served(told) && !bytes_equal_text(told, "+OK\r\n:0\r\n")) {
             world_fail(t->world, "a flush has left keys");
@@ -253,6 +259,8 @@ static void run(void *ctx)
         if (s == STATUS_OK || (s == STATUS_EXISTS && r->phase == RESTORER_ENDING &&
                                strstr(t->link.error.text, "completely") != NULL)) {
             r->phase = RESTORER_OPEN;
+        } else if (s == STATUS_EXISTS && r->is_held && r->phase == RESTORER_EMPTY) {
+            world_fail(t->world, "a flushed cluster is refused: %s", t->link.error.text);
         } else if (s == STATUS_EXISTS) {
             clear_the_way(r);
         } else if (s != STATUS_IO && s != STATUS_BUSY && r->aborts == 0 &&

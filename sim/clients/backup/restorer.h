@@ -24,6 +24,7 @@ struct restorer {
     bool has_refused; /* The outsider got LOADING. */
     /* private */
     bool is_clock_behind;
+    bool is_held;     /* A flush has left the cluster closed, and no abort has opened it. */
     bool is_racing;   /* The outsider writes although the cluster is not closed yet. */
     bool has_written; /* Its key certainly exists. */
     bool awaits_begin;

@@ -348,8 +348,9 @@ static const struct command dougong_subcommands[] = {
         PREPARE_LOAD,
         AUDIT_ALWAYS,
         -3,
-        "<BEGIN id [floor:int [time:time [DELTAS]]] | END id [lock-delay:int] | ABORT [id] "
-        "| FLUSH number:int [ZNODES] | DEMOTE id number:int [UNDO] | OPEN | DELAY ms:int | STATE>",
+        "<BEGIN id [floor:int [time:time [DELTAS]]] | END id [lock-delay:int] | ABORT [id [HOLD]] "
+        "| FLUSH number:int [ZNODES] [HOLD] | DEMOTE id number:int [UNDO] | OPEN | DELAY ms:int "
+        "| STATE>",
         "Closes an empty cluster to other clients, or opens it again"),
     {
         .name = "standby",

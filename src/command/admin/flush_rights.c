@@ -50,7 +50,7 @@ void flush_rights_judge(struct bytes rights,
         require_tree(v, rights);
     } else if (c->preparation == PREPARE_LOAD && bytes_equal_nocase(args[2], "flush")) {
         require_data(v, rights);
-        if (arg_count > 4) {
+        if (arg_count > 4 && !bytes_equal_nocase(args[4], "hold")) {
             require_tree(v, rights);
         }
     } else if (c->preparation == PREPARE_LOAD && bytes_equal_nocase(args[2], "demote")) {

@@ -22,6 +22,12 @@ static uint32_t group_count(const struct catalog_routine *routine)
 
 /* ---- awaiting a restore ---------------------------------------------------------------------- */
 
+/* A hold ends with the load that follows it, however that ends (LOAD-15). */
+static bool hands_wait_on(const struct loading_state *state)
+{
+    return loading_awaits(state) && state->order.is_awaited;
+}
+
 /* Any floor makes the load take ZooKeeper's tree into account (LOAD-10). */
 static bool set_awaited(struct catalog_routine *routine,
                         struct loading_state *state,
@@ -202,6 +208,17 @@ static bool is_named(const struct catalog_routine *routine, const struct loading
     return routine->arg_count == 3 || bytes_equal(routine->args[3], loading_id(&state->order));
 }
 
+/* Returns true if the command ends with HOLD, behind its id or number. */
+static bool is_held(const struct catalog_routine *routine)
+{
+    return routine->arg_count > 4 && bytes_equal_nocase(routine_last_arg(routine), "hold");
+}
+
+static bool names_tree(const struct catalog_routine *routine)
+{
+    return routine->arg_count > 4 && bytes_equal_nocase(routine->args[4], "znodes");
+}
+
 bool load_read_number(struct catalog_routine *routine,
                       size_t arg,
                       uint64_t most,
@@ -266,7 +283,7 @@ static bool looks_empty(struct catalog_routine *routine,
     return false;
 }
 
-/* FLUSH number [ZNODES] names the latest load, so that it cannot empty a later one (LOAD-13). */
+/* FLUSH number [ZNODES] [HOLD] names the latest load, so it cannot empty a later one (LOAD-13). */
 static void flush(struct catalog_routine *routine)
 {
     struct loading_state state;
@@ -280,9 +297,10 @@ static void flush(struct catalog_routine *routine)
     }
     if (state.order.number == latest && !loading_is_closed(&state)) {
         state.order = (struct loading_order){
-            .floor = routine->arg_count > 4 ? 1 : 0,
+            .floor = names_tree(routine) ? 1 : 0,
             .number = state.order.number + 1,
-            .is_awaited = loading_awaits(&state),
+            .is_awaited = hands_wait_on(&state),
+            .is_held = is_held(routine),
             .id_size = sizeof LOAD_ID_FLUSH - 1,
             .id = LOAD_ID_FLUSH,
         };
@@ -314,7 +332,7 @@ static void begin(struct catalog_routine *routine)
     order.id_size = (uint8_t)bytes_copy(order.id, routine->args[3]).size;
     if (!loading_is_closed(&state)) {
         order.number = state.order.number + 1;
-        order.is_awaited = loading_awaits(&state);
+        order.is_awaited = hands_wait_on(&state);
         if (!looks_empty(routine, &state, &order)) {
             return;
         }
@@ -371,18 +389,19 @@ static bool fits_limit(struct catalog_routine *routine)
     return bytes <= limit;
 }
 
-/* END id [lock delay], and ABORT [id] */
+/* END id [lock delay], and ABORT [id [HOLD]] */
 static void conclude(struct catalog_routine *routine,
                      enum loading_phase decision,
                      enum loading_phase outcome)
 {
     struct loading_state state;
     uint64_t delay_ms = 0;
-    if (!load_read_number(routine, 4, UINT32_MAX, &delay_ms) ||
+    if ((decision == LOAD_ENDING && !load_read_number(routine, 4, UINT32_MAX, &delay_ms)) ||
         !load_read_settled(routine, &state)) {
         return;
     }
     state.order.lock_delay_ms = (uint32_t)delay_ms;
+    state.order.is_held = is_held(routine);
     /* A source that evicts is often just above its limit, and its standby must open all the same.
      */
     bool must_fit = decision == LOAD_ENDING && !loading_is_standby(&state);
@@ -522,6 +541,8 @@ void catalog_load(struct catalog_routine *routine)
     } else if (routine->arg_count > 3 && (bytes_equal_text(routine->args[3], LOAD_ID_AWAITED) ||
                                           bytes_equal_text(routine->args[3], LOAD_ID_FLUSH))) {
         resp_write_error(&routine->out, "ERR this id is reserved");
+    } else if (is_held(routine) && *routine->catalog->options.level < LEVEL_CHECKED_LOADS) {
+        resp_write_error(&routine->out, "TRYAGAIN HOLD works once all nodes are upgraded");
     } else if (load_is_form(routine, "open", 3, 3)) {
         stop_awaiting(routine);
     } else if (load_is_form(routine, "begin", 4, 7) &&
@@ -529,10 +550,9 @@ void catalog_load(struct catalog_routine *routine)
         begin(routine);
     } else if (load_is_form(routine, "end", 4, 5)) {
         conclude(routine, LOAD_ENDING, LOAD_ENDED);
-    } else if (load_is_form(routine, "abort", 3, 4)) {
+    } else if (load_is_form(routine, "abort", 3, 4u + is_held(routine))) {
         conclude(routine, LOAD_ABORTING, LOAD_ABORTED);
-    } else if (load_is_form(routine, "flush", 4, 5) &&
-               (routine->arg_count == 4 || bytes_equal_nocase(routine->args[4], "znodes"))) {
+    } else if (load_is_form(routine, "flush", 4, 4u + names_tree(routine) + is_held(routine))) {
         flush(routine);
     } else if (load_is_form(routine, "demote", 5, 6) &&
                (routine->arg_count == 5 || bytes_equal_nocase(routine->args[5], "undo"))) {

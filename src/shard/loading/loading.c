@@ -380,6 +380,9 @@ static void empty_and_open(struct shard *s, const struct loading_order *order)
         return;
     }
     shard_fill_end(s);
+    if (order->is_held) {
+        lock_table_end_named(s->state.locks, s->state.time_ms, shard_lease_clock_us(s));
+    }
     struct loading_report report = report_of(s, 0, false);
     for (unsigned i = 0; i < DATABASES_STORED; i++) {
         if (report.keys[i] > 0) {
@@ -447,6 +450,9 @@ static unsigned level_of(const struct loading_order *order)
 {
     if (order->is_demotion) {
         return LEVEL_SWITCHOVER;
+    }
+    if (order->is_held) {
+        return LEVEL_CHECKED_LOADS;
     }
     return order->takes_deltas ? LEVEL_HISTORY : LEVEL_BACKUP;
 }

@@ -21,7 +21,7 @@ void tree_figures_update(struct tree_figures *f, struct shard *s)
                            ? 0
                            : loading_lock_delay_ms(&s->state.load, env_time_ms(s->env));
     f->order_bytes = s->sweeper->order_bytes;
-    f->is_loading = loading_owns_tree(&s->state.load) || loading_awaits(&s->state.load);
+    f->is_loading = loading_shuts_tree(&s->state.load);
 }
 
 void tree_figures_append(struct buf *out, const struct tree_figures *f)
