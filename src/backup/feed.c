@@ -24,7 +24,6 @@
 #include <inttypes.h>
 
 #include "backup/catalog.h"
-#include "env/shares.h"
 #include "sandbox/sandbox.h"
 
 /* Four of these fit into one request batch of the router, and each into one entry. */
@@ -308,55 +307,6 @@ static enum status land(struct feed *f)
     return s;
 }
 
-/* A record has a key and some framing besides its element, whose name may be as large. */
-static bool exceeds(uint64_t record_bytes, uint64_t element_bytes)
-{
-    return record_bytes > 2 * (element_bytes + LIMIT_KEY_BYTES);
-}
-
-/* Older builds do not have this field, and a user may lack the right to INFO. */
-static enum status ask_element_limit(struct feed *f, uint64_t *out_bytes)
-{
-    static const char field[] = "element_bytes_max:";
-    struct bytes args[] = {bytes_of_text("INFO"), bytes_of_text("memory")};
-    struct client_reply reply;
-    enum status s = f->link->send(f->link, args, COUNT_OF(args));
-    s = s == STATUS_OK ? client_receive(f->link, &reply) : s;
-    if (s != STATUS_OK && s != STATUS_INVALID) {
-        return s;
-    }
-    *out_bytes = MEMORY_UNBOUNDED;
-    struct bytes text = s == STATUS_OK ? reply.value.text : (struct bytes){0};
-    const uint8_t *at = text.size > 0 ? memmem(text.data, text.size, field, strlen(field)) : NULL;
-    if (at != NULL) {
-        text = bytes_from(text, (size_t)(at - text.data) + strlen(field));
-        const uint8_t *end = memchr(text.data, '\r', text.size);
-        int64_t bytes = 0;
-        if (end != NULL && bytes_to_i64(bytes_of(text.data, (size_t)(end - text.data)), &bytes) &&
-            bytes > 0 && bytes < LIMIT_VALUE_BYTES) {
-            *out_bytes = (uint64_t)bytes;
-        }
-    }
-    return STATUS_OK;
-}
-
-/* Nodes see only the pieces of a large record, and could not refuse to join them (MEM-2). */
-enum status feed_check_memory(struct feed *f)
-{
-    uint64_t size = f->chain != NULL ? backup_chain_summary(f->chain)->largest_bytes : 0;
-    uint64_t most = MEMORY_ELEMENT_BYTES_MIN;
-    enum status s = exceeds(size, most) ? ask_element_limit(f, &most) : STATUS_OK;
-    if (s != STATUS_OK || !exceeds(size, most)) {
-        return s;
-    }
-    return error_set(&f->link->error,
-                     STATUS_INVALID,
-                     "an element takes %" PRIu64 " bytes, but may have at most %" PRIu64
-                     " " MEMORY_HINT,
-                     size,
-                     2 * most);
-}
-
 /* Records that are passed between two flights take memory too. */
 static bool is_full(const struct feed *f)
 {
@@ -367,7 +317,7 @@ static bool is_full(const struct feed *f)
 enum status feed_run(struct feed *f)
 {
     uint64_t total = backup_chain_summary(f->chain)->counts.bytes;
-    enum status s = feed_check_memory(f);
+    enum status s = STATUS_OK;
     recall_flights(f);
     f->allowed = client_window_of((uint64_t)FLIGHT_BATCHES_MIN * f->batch_bytes,
                                   (uint64_t)FLIGHT_BATCHES_MAX * f->batch_bytes);

@@ -54,8 +54,6 @@ void feed_deinit(struct feed *f);
 /* Begins anew at the front of a chain, which may be NULL. */
 void feed_restart(struct feed *f, struct backup_chain *chain, uint64_t attempt);
 bool feed_has_flights(const struct feed *f);
-/* Returns INVALID if the nodes lack the memory for a record. No reply may be outstanding. */
-MUST_CHECK enum status feed_check_memory(struct feed *f);
 /* Call this for every group before each feed_run. */
 void feed_note(struct feed *f, const struct loading_report *report);
 /*

@@ -16,13 +16,16 @@ struct backup_merge {
     struct omap pages;  /* to their bytes */
     struct buf name;
     struct buf scratch;
-    uint64_t bytes; /* of all records that were added */
+    uint64_t bytes; /* of all records that were added, or of those that are left after a recount */
+    uint64_t record_bytes_max;
+    bool is_blocked;
 };
 
-struct backup_merge *backup_merge_create(void)
+struct backup_merge *backup_merge_create(uint64_t record_bytes_max)
 {
     struct backup_merge *m = mem_alloc_zero(sizeof *m);
     m->catalog = m->name = m->scratch = buf_empty(BUF_UNBOUNDED);
+    m->record_bytes_max = record_bytes_max > 0 ? record_bytes_max : UINT64_MAX;
     return m;
 }
 
@@ -146,9 +149,29 @@ static enum status add_key(struct backup_merge *m,
     return STATUS_OK;
 }
 
+static void recount(struct backup_merge *m, const struct omap *records, uint64_t framing)
+{
+    omap_each(item, records) {
+        m->bytes += item.value->size + framing;
+        m->is_blocked = m->is_blocked || item.value->size + framing > m->record_bytes_max;
+    }
+}
+
+static bool would_block(const struct backup_merge *m, const struct backup_chain *delta)
+{
+    return backup_chain_summary(delta)->largest_bytes > m->record_bytes_max;
+}
+
+bool backup_merge_is_blocked(const struct backup_merge *m)
+{
+    return m->is_blocked;
+}
+
 bool backup_merge_has_room(const struct backup_merge *m, const struct backup_chain *delta)
 {
-    return m->bytes + backup_chain_summary(delta)->counts.bytes <= MERGE_BYTES_MAX;
+    uint64_t bytes = m->bytes + backup_chain_summary(delta)->counts.bytes;
+    return m->is_blocked ? bytes <= MERGE_BLOCKED_BYTES_MAX
+                         : bytes <= MERGE_BYTES_MAX && !would_block(m, delta);
 }
 
 enum status backup_merge_add(struct backup_merge *m,
@@ -169,6 +192,12 @@ enum status backup_merge_add(struct backup_merge *m,
         } else {
             buf_append_bytes(&m->catalog, backup_chain_encoded(delta));
         }
+    }
+    if (m->is_blocked || would_block(m, delta)) {
+        m->bytes = m->catalog.size;
+        m->is_blocked = false;
+        recount(m, &m->keys, 0);
+        recount(m, &m->pages, encode(m, &(struct backup_record){.kind = BACKUP_PATCH_PAGE}).size);
     }
     return s == STATUS_NOT_FOUND ? STATUS_OK : s;
 }

@@ -87,6 +87,7 @@ static enum status step_to_promotion(struct restore *restore)
     if (s == STATUS_OK && r->differs && !restore->options->accepts_loss) {
         return refuse(r, STATUS_CORRUPT, REPLAY_DIFFERS "; " REPLAY_WITHOUT_FILES);
     }
+    s = s == STATUS_OK ? replay_check_promotion(r) : s;
     return s == STATUS_OK ? raise_floor(r) : s;
 }
 

@@ -334,9 +334,6 @@ static size_t place_in_path(const struct replay *r)
 static enum status end_recovery(struct replay *r)
 {
     uint64_t floor = MAX(r->needs.operations, r->options->restore.token_floor);
-    if (!r->restore.has_pass) {
-        return restore_begin(&r->restore);
-    }
     enum status s = replay_compare_counts(r);
     if (s == STATUS_OK && r->differs) {
         return refuse(r, STATUS_CORRUPT, REPLAY_DIFFERS);
@@ -392,7 +389,7 @@ static enum status step_to_moment(struct restore *restore)
     if (has_ended(r) && restore->number != 0) {
         return refuse(r, STATUS_EXISTS, "somebody else has ended the restore, at another moment");
     }
-    if (order_of(r)->phase != LOAD_LOADING) {
+    if (order_of(r)->phase != LOAD_LOADING || !restore->has_pass) {
         return restore_begin(restore);
     }
     return i == 0 ? end_recovery(r) : step_along_path(r, i);
@@ -446,12 +443,15 @@ struct replay *replay_create(struct client_link *link, const struct replay_optio
     restore_init(&r->restore, link, &options->restore);
     r->restore.takes_deltas = true;
     r->restore.summary = &r->needs;
+    r->restore.check_data = replay_check_data;
+    r->restore.rights = PREFLIGHT_DELTAS;
     r->options = options;
     r->scripts_decided = SCRIPTS_UNKNOWN;
     r->timeline = (struct timeline){
         .directory = options->directory,
         .secret = options->secret,
         .error = &link->error,
+        .record_bytes_max = preflight_record_bytes_max(MEMORY_ELEMENT_BYTES_MIN),
         .merged_max = options->merged_max > 0 ? options->merged_max : TIMELINE_MERGED_MAX,
         .held_files_max = options->held_files_max > 0 ? options->held_files_max : SIZE_MAX};
     return r;

@@ -34,6 +34,7 @@ struct replay {
     bool has_filled; /* The cluster has all of the open full backup. */
     bool has_floor;  /* It has that of the promotion. */
     bool has_followed;
+    bool has_announced_eviction;
     bool differs;                       /* The cluster has other numbers of keys than its moment. */
     struct bookmark at;                 /* by the last survey */
     struct timeline_file file;          /* that a standby is taking, or a merged one */
@@ -130,6 +131,19 @@ MUST_CHECK enum status replay_take_steps(struct replay *r,
                                          enum status (*step)(struct restore *restore));
 MUST_CHECK enum status replay_note_end(struct replay *r, enum status s);
 MUST_CHECK enum status replay_flush(struct replay *r);
+
+/* replay_preflight.c */
+/* Implements restore.check_data: for the path if there is one, and otherwise for the open file. */
+void replay_check_data(struct restore *restore,
+                       const struct preflight_limits *l,
+                       struct error *all);
+/*
+ * Replaces a standby's open file by a merge with later ones, or by a later full backup if only that
+ * gets past a value that is too large. Returns TOO_LARGE and closes it if nothing does.
+ */
+MUST_CHECK enum status replay_fit_file(struct replay *r);
+/* Refuses a standby that would evict keys, or announces that it will. It changes nothing. */
+MUST_CHECK enum status replay_check_promotion(struct replay *r);
 
 /* replay_standby.c */
 /* Takes a step towards the directory's last moment. Returns NOT_FOUND there. */

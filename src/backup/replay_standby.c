@@ -66,15 +66,14 @@ static enum status choose_file(struct replay *r)
     }
     uint64_t began_ms = now_ms(r);
     r->file_base = r->at.moment;
-    struct timeline_file merged;
     enum status s = find_file(r);
-    if (s == STATUS_OK && timeline_merge(&r->timeline, &r->file, &merged)) {
-        timeline_close(&r->timeline, &r->file);
-        r->file = merged;
+    if (s == STATUS_OK) {
+        s = replay_fit_file(r);
+    } else if (s != STATUS_NOT_FOUND) {
+        s = blame_files(r, s);
     }
-    s = s == STATUS_OK ? timeline_open(&r->timeline, &r->file) : s;
     r->search_ms += s == STATUS_OK ? 0 : now_ms(r) - began_ms;
-    return s == STATUS_NOT_FOUND ? s : blame_files(r, s);
+    return s;
 }
 
 /* Two tools would drop each other's attempts for ever, so the one that lost waits for the other. */
@@ -235,6 +234,7 @@ enum status replay_follow(struct replay *r)
     if (!r->has_followed) {
         r->timeline.accepts_loss = r->options->restore.accepts_loss;
     }
+    r->restore.rights |= PREFLIGHT_CLOCK;
     enum status s = timeline_list(&r->timeline);
     r->search_ms = now_ms(r) - began_ms;
     s = s == STATUS_OK ? replay_take_steps(r, step_behind_source) : s;

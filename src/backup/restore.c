@@ -187,7 +187,6 @@ static enum status check_fit(struct restore *r)
         return error_set(&r->link->error, STATUS_INVALID, "--token-floor must be below 2^53");
     }
     enum status s = restore_check_level(r, r->summary->level);
-    s = s == STATUS_OK ? feed_check_memory(&r->feed) : s;
     if (s != STATUS_OK) {
         return s;
     }
@@ -207,23 +206,57 @@ static enum status check_fit(struct restore *r)
 }
 
 /* The limit that counts is the one with which the cluster will open (LOAD-11). */
-static enum status check_room(struct restore *r)
+static void check_maxmemory(struct restore *r, struct preflight_limits *l, struct error *all)
 {
     const struct evict_settings *limit = &r->summary->settings.limit;
     uint64_t bytes = r->summary->counted_bytes;
+    struct error own;
     if (limit->version == 0 || r->options->keeps_settings) {
-        return backup_settings_check_room(r->link, bytes);
+        preflight_check_maxmemory(l, bytes, all);
+        return;
     }
+    l->evicts = limit->policy != EVICT_NOEVICTION;
     if (limit->max_bytes == 0 || bytes <= limit->max_bytes) {
-        return STATUS_OK;
+        return;
     }
-    return error_set(
-        &r->link->error,
+    (void)error_set(
+        &own,
         STATUS_TOO_LARGE,
         "the data has %" PRIu64 " bytes, so the backup's own settings (%s) would evict "
         "keys or refuse writes; give --keep-settings, and set them as you want afterwards",
         bytes,
         backup_settings_text(&r->summary->settings).text);
+    error_join(all, own.code, own.text);
+}
+
+static void check_chain(struct restore *r, const struct preflight_limits *l, struct error *all)
+{
+    preflight_check_backup(l, r->feed.chain, r->options->note, all);
+}
+
+/* This passes only once, so that it cannot refuse a cluster that has been flushed (LOAD-16). */
+static enum status run_preflight(struct restore *r)
+{
+    struct preflight_limits limits;
+    struct error all = {0};
+    unsigned rights = r->rights | PREFLIGHT_RECORDS;
+    if (r->has_passed_preflight) {
+        return STATUS_OK;
+    }
+    /* The source of deltas has settings for its history. */
+    if (!r->options->keeps_settings &&
+        (r->takes_deltas || backup_settings_text(&r->summary->settings).text[0] != '\0')) {
+        rights |= PREFLIGHT_SETTINGS;
+    }
+    enum status s = preflight_check_rights(r->link, rights, &all);
+    s = s == STATUS_OK ? preflight_ask(r->link, &limits) : s;
+    if (s != STATUS_OK) {
+        return s;
+    }
+    check_maxmemory(r, &limits, &all);
+    r->check_data(r, &limits, &all);
+    r->has_passed_preflight = all.code == STATUS_OK;
+    return preflight_conclude(r->link, &all);
 }
 
 /*
@@ -245,7 +278,7 @@ enum status restore_begin(struct restore *r)
     uint64_t floor = MAX(known_floor(r), r->summary->operations);
     struct client_reply reply;
     enum status s = loading_is_closed(&r->survey.decided) ? STATUS_OK : check_fit(r);
-    s = s == STATUS_OK ? check_room(r) : s;
+    s = s == STATUS_OK && !loading_is_standby(&r->survey.decided) ? run_preflight(r) : s;
     if (s == STATUS_OK) {
         s = client_call(r->link,
                         &reply,
@@ -290,7 +323,7 @@ enum status restore_flush(struct restore *r)
 {
     struct flush_options options = {r->id, r->options->note, PATIENCE_MS, .takes_tree = true};
     enum status s = check_fit(r);
-    s = s == STATUS_OK ? check_room(r) : s;
+    s = s == STATUS_OK ? run_preflight(r) : s;
     if (s != STATUS_OK) {
         return s;
     }
@@ -511,6 +544,7 @@ enum status backup_restore(struct client_link *link,
 {
     struct restore *r = create(link, options);
     r->feed.chain = chain;
+    r->check_data = check_chain;
     r->summary = backup_chain_summary(chain);
     (void)snprintf(r->id,
                    sizeof r->id,
@@ -554,8 +588,9 @@ enum status backup_restore_abort(struct client_link *link,
 {
     struct restore *r = create(link, options);
     enum status s = restore_persist(r, try_abort);
+    const struct loading_state *state = &r->survey.decided;
     *out_awaits_restore =
-        r->survey.decided.order.is_awaited && loading_shuts_out(&r->survey.decided);
+        loading_awaits(state) || (state->order.is_awaited && loading_is_closed(state));
     destroy(r);
     return s;
 }

@@ -16,7 +16,7 @@ struct restore_options {
     bool accepts_loss;      /* Slots that no file has stay empty; a standby may lose data. */
     bool keeps_settings;    /* The cluster keeps its own, whatever the backup has. */
     bool flushes;           /* The cluster is emptied first, and may have users. */
-    void (*note)(const char *line); /* is needed only for that */
+    void (*note)(const char *line); /* Without that, it may be NULL. */
 };
 
 struct restore_result {
@@ -28,7 +28,7 @@ struct restore_result {
 /*
  * Checks all files, connects, loads, compares the counts and opens the cluster. A failure sets
  * link->error. It is EXISTS if the cluster is not empty or loads something else, NO_SPACE if its
- * disks are full, TOO_LARGE if maxmemory is too low, IO or BUSY if it has not answered in time, and
+ * disks are full, TOO_LARGE if it lacks memory, IO or BUSY if it has not answered in time, and
  * otherwise that of chain or link.
  */
 MUST_CHECK enum status backup_restore(struct client_link *link,

@@ -3,6 +3,7 @@
 #define BACKUP_RESTORE_STEPS_H
 
 #include "backup/feed.h"
+#include "backup/preflight.h"
 #include "backup/restore.h"
 #include "client/retry.h"
 
@@ -30,6 +31,10 @@ struct restore {
     uint64_t lock_delay_ms; /* that the cluster has taken */
     struct client_retry retry;
     enum status (*attempt)(struct restore *r);
+    /* This adds what speaks against the records that will be sent. */
+    void (*check_data)(struct restore *r, const struct preflight_limits *l, struct error *all);
+    unsigned rights; /* a sum of enum preflight_right, beyond those that the summary implies */
+    bool has_passed_preflight;
     bool takes_deltas;
     bool has_connected;
     bool is_locked_out; /* The last login was refused. */

@@ -73,26 +73,3 @@ enum status backup_settings_clear_events(struct client_link *link)
     enum status s = link->send(link, args, COUNT_OF(args));
     return s == STATUS_OK ? client_receive(link, &reply) : s;
 }
-
-enum status backup_settings_check_room(struct client_link *link, uint64_t bytes)
-{
-    struct client_reply reply;
-    int64_t limit = 0;
-    enum status s = client_config(link, &reply, "GET", "maxmemory");
-    if (s != STATUS_OK) {
-        /* A user who may not ask is left to the check at the end of the load (LOAD-11). */
-        return s == STATUS_INVALID ? STATUS_OK : s;
-    }
-    while (reply.rest.size > 0 && resp_value_read(&reply.rest, &reply.value) == STATUS_OK) {
-    }
-    if (!bytes_to_i64(reply.value.text, &limit) || limit == 0 || bytes <= (uint64_t)limit) {
-        return STATUS_OK;
-    }
-    return error_set(&link->error,
-                     STATUS_TOO_LARGE,
-                     "the data has about %" PRIu64 " bytes, and the cluster a maxmemory of %" PRId64
-                     " bytes, so keys would be evicted or writes refused; first raise it, or lift "
-                     "it with `CONFIG SET maxmemory 0`",
-                     bytes,
-                     limit);
-}

@@ -13,9 +13,6 @@ MUST_CHECK enum status backup_settings_store(struct client_link *link,
                                              const struct backup_settings *settings);
 MUST_CHECK enum status backup_settings_clear_events(struct client_link *link);
 
-/* Returns TOO_LARGE if the cluster's maxmemory is below the bytes that a load would count. */
-MUST_CHECK enum status backup_settings_check_room(struct client_link *link, uint64_t bytes);
-
 struct backup_settings_text {
     char text[384];
 };

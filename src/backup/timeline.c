@@ -149,6 +149,8 @@ enum status timeline_open(struct timeline *t, struct timeline_file *f)
     }
     const struct backup_manifest *m = backup_chain_manifest(f->chain);
     const struct backup_counts *counts = &backup_chain_summary(f->chain)->counts;
+    f->moment_bytes = m->bytes;
+    f->largest_bytes = backup_chain_summary(f->chain)->largest_bytes;
     f->has_users = counts->records[BACKUP_USERS] > 0;
     f->is_empty = !m->has_catalog && m->flushed == 0 && counts->bytes == 0;
     return STATUS_OK;
@@ -322,7 +324,7 @@ static enum status open_cut(struct timeline *t, struct backup_file name, struct 
 }
 
 /* Pruning begins with the latest deltas of a chain, so those are held first (REPLAY-2). */
-static void set_aside(struct timeline *t, size_t i)
+void timeline_set_aside(struct timeline *t, size_t i)
 {
     stop_reading(&t->path[i]);
     if (i >= t->held_files_max) {
@@ -334,7 +336,7 @@ static enum status step_back(struct timeline *t)
 {
     struct timeline_file *delta = &t->path[t->path_count - 1];
     struct moment base = base_of(delta);
-    set_aside(t, t->path_count - 1);
+    timeline_set_aside(t, t->path_count - 1);
     struct timeline_file *f = &t->path[t->path_count++];
     const struct backup_file *other = first_of(t, base.sequence);
     enum status s = open_cut(t, delta_of(&base), f);
@@ -691,7 +693,7 @@ static enum status merge_successor(struct timeline *t, struct backup_merge *m, s
     if (f == &own) {
         timeline_close(t, f);
     } else {
-        set_aside(t, (size_t)(f - t->path));
+        timeline_set_aside(t, (size_t)(f - t->path));
     }
     return s;
 }
@@ -715,15 +717,19 @@ static bool open_merged(struct timeline *t,
 bool timeline_merge(struct timeline *t, struct timeline_file *first, struct timeline_file *out_file)
 {
     struct moment at = first->moment;
+    uint64_t bytes = backup_chain_summary(first->chain)->counts.bytes;
+    bool is_blocked = t->record_bytes_max > 0 && first->largest_bytes > t->record_bytes_max;
     /* A delta is likely to be as large as the one before, and a vain attempt reads both again. */
     if (!first->name.is_delta || !has_successor(t, &at) ||
-        backup_chain_summary(first->chain)->counts.bytes > MERGE_BYTES_MAX / 2) {
+        bytes > (is_blocked ? MERGE_BLOCKED_BYTES_MAX : MERGE_BYTES_MAX / 2)) {
         return false;
     }
-    struct backup_merge *m = backup_merge_create();
+    struct backup_merge *m = backup_merge_create(t->record_bytes_max);
     enum status s = backup_merge_add(m, first->chain, t->error);
     stop_reading(first);
-    for (size_t count = 1; s == STATUS_OK && count < t->merged_max && has_successor(t, &at);
+    for (size_t count = 1;
+         s == STATUS_OK && (count < t->merged_max || backup_merge_is_blocked(m)) &&
+         has_successor(t, &at);
          count++) {
         s = merge_successor(t, m, &at);
     }

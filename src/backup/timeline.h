@@ -24,8 +24,10 @@
 
 struct timeline_file {
     struct backup_file name;
-    /* These three are known once it has been open. */
+    /* These five are known once it has been open. */
     struct moment moment;
+    uint64_t moment_bytes;  /* of all data at its moment, as maxmemory counts them */
+    uint64_t largest_bytes; /* of one record */
     bool has_users;
     bool is_empty;                /* It is a delta that changes nothing. */
     struct backup_source *source; /* While this is held, pruning does no harm. */
@@ -40,7 +42,8 @@ struct timeline {
     struct error *error;
     size_t held_files_max;
     size_t merged_max;
-    bool accepts_loss; /* A later file may lack writes of the moment that it follows. */
+    bool accepts_loss;         /* A later file may lack writes of the moment that it follows. */
+    uint64_t record_bytes_max; /* see backup_merge_create */
     struct backup_listing listing;
     /* The path begins with the file of its moment, and goes back to a full backup, which is open.
      */
@@ -56,6 +59,8 @@ MUST_CHECK enum status timeline_list(struct timeline *t);
 /* Checks a whole file, unless it is open. After a failure it is closed. */
 MUST_CHECK enum status timeline_open(struct timeline *t, struct timeline_file *f);
 void timeline_close(struct timeline *t, struct timeline_file *f);
+/* Frees the memory of a file of the path, but holds it as far as the process may. */
+void timeline_set_aside(struct timeline *t, size_t i);
 
 struct timeline_review {
     bool trusts_contents; /* The caller has read the files, so their manifests are enough. */

@@ -233,7 +233,7 @@ uint64_t disk_room(const struct disk *d)
     return MAX(d->watch.reserve, usual);
 }
 
-static uint64_t measure_capacity(const struct disk *d)
+uint64_t disk_measure_capacity(const struct disk *d)
 {
     uint64_t own = d->watch.free + store_disk_bytes(d->store) + log_disk_bytes(d->log);
     uint64_t kept = d->watch.reserve + d->watch.missing;
@@ -249,7 +249,7 @@ static uint64_t measure_capacity(const struct disk *d)
  */
 uint64_t disk_capacity(struct disk *d)
 {
-    uint64_t now = measure_capacity(d);
+    uint64_t now = disk_measure_capacity(d);
     bool is_near = now + disk_room(d) >= d->capacity && now <= d->capacity + d->watch.reserve;
     bool is_passing = d->capacity > 0 && !disk_is_full(d) && is_near;
     if (!is_passing) {

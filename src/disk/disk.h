@@ -134,6 +134,8 @@ uint64_t disk_log_bytes_max(const struct disk *d);
  */
 uint64_t disk_room(const struct disk *d);
 /* Returns how large the store may grow beside the log, the reserve and other programs' files. */
+uint64_t disk_measure_capacity(const struct disk *d);
+/* Returns the same, but ignores changes that are likely to pass. */
 uint64_t disk_capacity(struct disk *d);
 /* Returns the bytes of the entries that the replicas keep in memory. */
 uint64_t disk_entries_bytes(const struct disk *d);

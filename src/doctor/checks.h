@@ -98,6 +98,7 @@ check_fn check_delta_old, check_standby, check_standby_behind;
 /* Appends a sentence with the age of the last delta, if deltas are expected. */
 void summarize_deltas(const struct checkup *c, struct buf *out);
 /* checks_limit.c */
-check_fn check_limit_reached, check_limit_beyond_disk, check_disk_eviction;
+check_fn check_limit_reached, check_standby_over_limit, check_limit_beyond_disk,
+    check_disk_eviction;
 
 #endif

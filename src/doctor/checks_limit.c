@@ -31,6 +31,22 @@ void check_limit_reached(const struct exam *e, struct finding *f)
     }
 }
 
+void check_standby_over_limit(const struct exam *e, struct finding *f)
+{
+    exam_each(n, e) {
+        uint64_t used = exam_figure(e, n, HEALTH_LIMIT_USED_BYTES);
+        uint64_t limit = exam_figure(e, n, HEALTH_LIMIT_BYTES);
+        if (exam_figure(e, n, HEALTH_IS_STANDBY) != 0 && health_is_far_above_limit(used, limit)) {
+            buf_printf(&f->what,
+                       "The standby's data has %" PRIu64 " bytes, and its maxmemory is %" PRIu64
+                       ".",
+                       used,
+                       limit);
+            return;
+        }
+    }
+}
+
 void check_limit_beyond_disk(const struct exam *e, struct finding *f)
 {
     uint64_t fitting = UINT64_MAX;

@@ -5,7 +5,7 @@
 #include "doctor/checkup.h"
 
 /* Each check has at most one finding, which names all nodes that it concerns. */
-#define DIAGNOSIS_FINDINGS_MAX 72u
+#define DIAGNOSIS_FINDINGS_MAX 80u
 
 /* The highest severity is the verdict, and the exit status of `dougong doctor`. */
 enum severity {

@@ -96,6 +96,7 @@ enum health_figure {
     HEALTH_IS_CERTIFICATE_REVOKED,
     HEALTH_HAS_UNLOADED_TLS, /* The files of TLS have changed, and are not in use. */
     HEALTH_IS_ENCRYPTED,
+    HEALTH_DISK_CAPACITY_BYTES, /* how large the store may grow; 0 if that is unknown */
     HEALTH_FIGURE_COUNT
 };
 
@@ -145,6 +146,12 @@ struct health_replica {
     uint16_t leaderless_ms; /* for how long it has known no leader; it stops at its maximum */
     uint64_t applied;
 };
+
+/* A full cache may be up to a tenth above its maxmemory, and so may its standby (LOAD-11). */
+static inline bool health_is_far_above_limit(uint64_t used_bytes, uint64_t limit)
+{
+    return limit > 0 && used_bytes > limit + limit / 10;
+}
 
 void health_add_peer(struct buf *peers, struct health_peer peer);
 void health_add_link(struct buf *links, struct health_link link);

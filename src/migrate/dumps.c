@@ -84,6 +84,25 @@ static void judge_file(struct traversal *p, struct bytes last_key)
     }
 }
 
+static void add_to_id(struct traversal *p, uint64_t number)
+{
+    uint8_t bytes[sizeof number];
+    put_u64_le(bytes, number);
+    p->crc = crc64_jones(p->crc, bytes, sizeof bytes);
+}
+
+/* A large value is read in steps, after each of which the pages of the file may leave memory. */
+static void add_to_footprint(struct traversal *p, const struct rdb_item *item)
+{
+    footprint_add(p->survey->footprint, item->key);
+    for (struct decoder d = decoder_of(item->value.bytes); d.rest.size > 0;) {
+        footprint_add(p->survey->footprint, decode_bytes(&d, MIN(d.rest.size, MIB)));
+        if (d.rest.size > 0) {
+            on_progress(p, (uint64_t)(d.rest.data - p->dump->bytes.data));
+        }
+    }
+}
+
 static bool walk(struct traversal *p, const struct import_dump *dumps, size_t count, visit_fn visit)
 {
     struct rdb_item item = {0};
@@ -99,12 +118,14 @@ static bool walk(struct traversal *p, const struct import_dump *dumps, size_t co
             } else if (target_is_own_key(item.key)) {
                 item.obstacle = "the import needs this key itself";
             }
+            /* Nodes with other memory get other batches, so those are another load (IMPORT-2). */
+            if (!recreate_check_memory(&item, &p->target->limits) && visit == survey_item) {
+                add_to_id(p, p->items);
+            }
             visit(p, &item);
         }
         if (visit == survey_item && target_is_good(p->target)) {
-            uint8_t crc[sizeof p->crc];
-            put_u64_le(crc, rdb_file_verify(&p->file));
-            p->crc = crc64_jones(p->crc, crc, sizeof crc);
+            add_to_id(p, rdb_file_verify(&p->file));
         }
         judge_file(p, item.key);
         on_progress(p, p->dump->bytes.size);
@@ -144,6 +165,7 @@ static void filter_key(struct traversal *p, const struct rdb_item *item)
 static void survey_key(struct traversal *p, const struct rdb_item *item)
 {
     rights_check_key(&p->survey->rights, item);
+    add_to_footprint(p, item);
     if (item->is_miscounted) {
         target_note(p->target,
                     "%s: the counters of the stream %s of database %" PRIu64

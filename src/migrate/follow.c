@@ -166,6 +166,7 @@ static bool adopt_layout(struct follower *f)
 static bool survey_dumps(struct follower *f, struct survey *survey)
 {
     struct bytes dump;
+    (void)target_learn_limits(f->target);
     rights_check_begin(&survey->rights);
     survey->is_partial = follow_count_at(f, FOLLOW_DUMPED) < f->masters.count;
     for (uint32_t i = 0; i < f->masters.count; i++) {
@@ -333,10 +334,12 @@ static bool find_source(struct follower *f, bool switches)
            target_fail(t, "the cluster is open already: no import is under way");
 }
 
-static bool has_rights(struct target *t)
+/* Before a dump is stored, erase.c removes the keys of its master. */
+static bool has_rights(struct follower *f)
 {
     struct rights_check check;
-    rights_check_init(&check, t);
+    rights_check_init(&check, f->target);
+    batch_begin(&check.keys, 0, f->masters.count > 1 ? "SCAN 0" : "FLUSHDB SYNC");
     bool has_all = rights_check_end(&check);
     rights_check_deinit(&check);
     return has_all;
@@ -408,7 +411,7 @@ static bool begin_with_flush(struct follower *f)
 
 static bool begin(struct follower *f, bool switches)
 {
-    return find_source(f, switches) && has_rights(f->target) &&
+    return find_source(f, switches) && has_rights(f) &&
            (f->target->options->flushes ? begin_with_flush(f) : join_load(f, switches));
 }
 

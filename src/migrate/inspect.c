@@ -36,6 +36,8 @@ struct rdb_input inspect_collection(struct rdb_file *f, struct rdb_item *item)
     uint64_t *names = compares ? mem_alloc_zero(places * sizeof *names) : NULL;
     for (struct element_parts e; rdb_reader_next(&r, &e); rdb_file_pass(f, &r.in)) {
         item->weight += e.name.size + e.value.size + ELEMENT_WEIGHT;
+        item->largest = MAX(item->largest, e.name.size);
+        item->largest = MAX(item->largest, e.value.size);
         estimate_add_element(&item->estimate, &e);
         if (e.name.size + e.value.size > BATCH_COMMAND_BYTES_MAX) {
             item->obstacle = "a field and its value have more than 77 MiB together";
@@ -82,6 +84,7 @@ static void walk_entries(struct rdb_file *f, struct rdb_stream_reader *r, struct
         require(item, stream_id_is_before(top, id), "the ids of its entries do not ascend");
         (void)rdb_stream_judge(r, fits ? RDB_GOOD : RDB_TOO_LARGE);
         item->weight += size + ELEMENT_WEIGHT;
+        item->largest = MAX(item->largest, size + 2 * pairs * MEMORY_ARGUMENT_BYTES);
         estimate_add_part(&item->estimate, ESTIMATE_ENTRY, size);
         rdb_file_pass(f, &r->in);
     }

@@ -26,6 +26,7 @@ struct rdb_item {
     struct bytes text;        /* of a string or a library */
     struct rdb_value value;   /* with exactly its bytes */
     uint64_t weight;          /* about the size of the value once it is stored */
+    uint64_t largest;         /* the size of its largest member, field, value or entry */
     struct estimate estimate; /* of what maxmemory will count */
     bool is_miscounted;       /* The counters of this stream do not fit its entries. */
     bool is_odd; /* Tools of the first format of batches send it otherwise (IMPORT-2). */

@@ -9,6 +9,8 @@
 #define ELEMENT_WEIGHT 128u
 /* One in so many pending entries has its place noted. */
 #define PENDING_STRIDE 64u
+/* A node counts at most this for a batch that is not full, and for a key and a checkpoint. */
+#define BATCH_MEMORY_BYTES (2 * BATCH_WEIGHT + 2 * LIMIT_KEY_BYTES)
 
 struct making {
     const struct recreation *r;
@@ -250,6 +252,22 @@ bool recreate_is_whole(const struct rdb_item *item, uint64_t whole_weight)
 {
     return item->weight <= whole_weight && item->value.bytes.size <= whole_weight &&
            !item->is_miscounted;
+}
+
+bool recreate_check_memory(struct rdb_item *item, const struct preflight_limits *limits)
+{
+    if (item->kind != RDB_ITEM_KEY || item->obstacle != NULL ||
+        recreate_is_whole(item, RECREATE_WHOLE_WEIGHT)) {
+        return true;
+    }
+    /* All arguments of XADD count as its element. */
+    uint64_t element = item->largest + (item->type == OBJECT_TYPE_STREAM ? item->key.size : 0);
+    if (element > limits->element_bytes) {
+        item->obstacle = "an element is too large " MEMORY_HINT;
+    } else if (item->text.size + BATCH_MEMORY_BYTES > limits->request_bytes) {
+        item->obstacle = "its value is too large " MEMORY_HINT;
+    }
+    return item->obstacle == NULL;
 }
 
 bool recreate_key(const struct recreation *r, const struct rdb_item *item)

@@ -2,6 +2,7 @@
 #ifndef MIGRATE_RECREATE_H
 #define MIGRATE_RECREATE_H
 
+#include "backup/preflight.h"
 #include "migrate/batch.h"
 #include "migrate/rdb_file.h"
 
@@ -19,6 +20,8 @@ struct recreation {
 
 /* Returns true if the key becomes one RESTORE. */
 bool recreate_is_whole(const struct rdb_item *item, uint64_t whole_weight);
+/* Gives the item an obstacle, and returns false, if the nodes lack the memory for its commands. */
+bool recreate_check_memory(struct rdb_item *item, const struct preflight_limits *limits);
 /* The item has no obstacle. Returns false if `flush` has, or if the file has failed. */
 MUST_CHECK bool recreate_key(const struct recreation *r, const struct rdb_item *item);
 

@@ -269,6 +269,7 @@ static struct uncertain_key *next_result(const struct results *r,
     while (target_is_good(t) && rdb_file_next(file, out_item)) {
         struct uncertain_key *u = uncertain_find(t, m.number, out_item->database, out_item->key);
         if (out_item->kind == RDB_ITEM_KEY && has_result(r, u)) {
+            (void)recreate_check_memory(out_item, &t->limits);
             return u;
         }
     }

@@ -99,5 +99,5 @@ bool rights_check_end(struct rights_check *c)
                            "the cluster's user may not send what is listed above; grant that with "
                            "ACL SETUSER, or give another --user");
     }
-    return target_is_good(c->target);
+    return target_may_execute(c->target);
 }

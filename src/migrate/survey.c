@@ -14,13 +14,14 @@
 
 void survey_init(struct survey *s, struct target *t)
 {
-    *s = (struct survey){.target = t};
+    *s = (struct survey){.target = t, .footprint = footprint_create()};
     libraries_init(&s->libraries);
     rights_check_init(&s->rights, t);
 }
 
 void survey_deinit(struct survey *s)
 {
+    footprint_destroy(s->footprint);
     libraries_deinit(&s->libraries);
     rights_check_deinit(&s->rights);
 }
@@ -177,7 +178,7 @@ bool survey_conclude(struct survey *s)
     set_aside(t, &all);
     if (rights_check_end(&s->rights) || t->error.code == STATUS_INVALID) {
         set_aside(t, &all);
-        (void)target_has_room(t, s->bytes);
+        (void)target_has_room(t, s->bytes, footprint_bytes(s->footprint));
     }
     set_aside(t, &all);
     t->error = all;

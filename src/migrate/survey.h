@@ -3,6 +3,7 @@
 #ifndef MIGRATE_SURVEY_H
 #define MIGRATE_SURVEY_H
 
+#include "backup/footprint.h"
 #include "gateway/catalog/libraries.h"
 #include "migrate/rights.h"
 #include "migrate/target.h"
@@ -11,6 +12,7 @@ struct survey {
     struct target *target;
     uint64_t obstacles;
     uint64_t bytes; /* that maxmemory will count for the keys */
+    struct footprint *footprint;
     struct libraries libraries;
     struct rights_check rights;
     bool is_partial; /* Other masters may have more libraries. */

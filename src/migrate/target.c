@@ -22,7 +22,6 @@
 #include <stdio.h>
 
 #include "backup/flush.h"
-#include "backup/settings.h"
 #include "base/level.h"
 #include "base/mem.h"
 #include "command/keys/scan.h"
@@ -58,6 +57,7 @@ struct target *target_create(const struct import_options *options)
     batch_init(&t->batch);
     t->commit_weight = BATCH_WEIGHT;
     t->level = LEVEL_NEWEST;
+    t->limits = preflight_no_limits();
     omap_init(&t->uncertain);
     buf_init(&t->uncertain_name, SIZE_MAX);
     buf_init(&t->stored, SIZE_MAX);
@@ -337,6 +337,18 @@ uint64_t target_ask_number(struct target *t, uint64_t database, const char *cons
     return target_ask(t, database, words, &reply) ? (uint64_t)value_of(reply).integer : 0;
 }
 
+static enum status attempt_limits(struct target *t, void *context)
+{
+    (void)context;
+    enum status s = preflight_ask(t->link, &t->limits);
+    return s == STATUS_BUSY ? STATUS_IO : s;
+}
+
+bool target_learn_limits(struct target *t)
+{
+    return settle(t, persist(t, attempt_limits, NULL));
+}
+
 /* A cluster that does not tell its level now will fail a later step, with a better error. */
 bool target_connect(struct target *t)
 {
@@ -352,7 +364,19 @@ bool target_connect(struct target *t)
     if (!d.has_failed) {
         t->level = report.level;
     }
-    return true;
+    return target_learn_limits(t);
+}
+
+static enum status attempt_exec(struct target *t, void *context)
+{
+    (void)context;
+    enum status s = say(t, WORDS("MULTI"));
+    return s == STATUS_OK ? say(t, WORDS("EXEC")) : s;
+}
+
+bool target_may_execute(struct target *t)
+{
+    return settle(t, persist(t, attempt_exec, NULL));
 }
 
 struct queueing {
@@ -420,16 +444,13 @@ bool target_read_load(struct target *t, struct loading_state *out_state)
     return !d.has_failed || target_fail(t, "the cluster gives a strange reply about its load");
 }
 
-static enum status attempt_room(struct target *t, void *bytes)
-{
-    enum status s = backup_settings_check_room(t->link, *(const uint64_t *)bytes);
-    return s == STATUS_BUSY ? STATUS_IO : s;
-}
-
-bool target_has_room(struct target *t, uint64_t bytes)
+bool target_has_room(struct target *t, uint64_t bytes, uint64_t disk_bytes)
 {
     bytes += CHECKPOINT_BYTES + t->checkpoint.master_count * sizeof(struct import_position);
-    return settle(t, persist(t, attempt_room, &bytes));
+    struct error all = {0};
+    preflight_check_maxmemory(&t->limits, bytes, &all);
+    preflight_check_disks(&t->limits, disk_bytes, &all);
+    return settle(t, preflight_conclude(t->link, &all));
 }
 
 /* A cluster that is not empty says what it holds. */

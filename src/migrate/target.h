@@ -5,6 +5,7 @@
 #ifndef MIGRATE_TARGET_H
 #define MIGRATE_TARGET_H
 
+#include "backup/preflight.h"
 #include "base/omap.h"
 #include "client/retry.h"
 #include "format/loading.h"
@@ -43,6 +44,7 @@ struct target {
     struct error error;
     struct checkpoint checkpoint; /* The next commit stores it. */
     struct batch batch;
+    struct preflight_limits limits;
     struct omap uncertain; /* These two belong to uncertain.c. */
     struct buf uncertain_name;
     /* One transaction is under way at a time, so it is this weight that follows the distance. */
@@ -89,12 +91,14 @@ struct quoted {
 struct quoted target_quote(struct bytes bytes);
 
 bool target_connect(struct target *t);
+/* Renews the limits, which target_connect has read first. */
+bool target_learn_limits(struct target *t);
 /* Returns true if the cluster is closed for some load, which this run has not joined yet. */
 bool target_is_closed(struct target *t);
 /* Reads the state of the cluster's latest load. */
 bool target_read_load(struct target *t, struct loading_state *out_state);
-/* Fails unless maxmemory allows so many bytes, beside the checkpoint (LOAD-11). */
-bool target_has_room(struct target *t, uint64_t bytes);
+/* Fails unless maxmemory allows so many bytes, beside the checkpoint, and the disks do too. */
+bool target_has_room(struct target *t, uint64_t bytes, uint64_t disk_bytes);
 /* Begins or joins the load of this id, which is borrowed. */
 bool target_begin(struct target *t, const char *id);
 /* Both read the checkpoint. The second also makes the commits of all earlier runs fail. */
@@ -133,6 +137,8 @@ bool target_ask(struct target *t,
 /* The same, for a reply that is a number. Returns 0 after a failure. */
 uint64_t target_ask_number(struct target *t, uint64_t database, const char *const *words);
 
+/* Fails unless the user may run a transaction. EXEC cannot be tried by queueing it. */
+bool target_may_execute(struct target *t);
 typedef void target_refusal_fn(void *context, const struct bytes *args, struct bytes why);
 /* Visits those of the commands that the user may not send, and clears them. None of them runs. */
 void target_each_forbidden(struct target *t,

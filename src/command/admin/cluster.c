@@ -350,7 +350,7 @@ static const struct command dougong_subcommands[] = {
         -3,
         "<BEGIN id [floor:int [time:time [DELTAS]]] | END id [lock-delay:int] | ABORT [id [HOLD]] "
         "| FLUSH number:int [ZNODES] [HOLD] | DEMOTE id number:int [UNDO] | OPEN | DELAY ms:int "
-        "| STATE>",
+        "| STATE | LIMITS>",
         "Closes an empty cluster to other clients, or opens it again"),
     {
         .name = "standby",

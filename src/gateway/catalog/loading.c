@@ -559,6 +559,9 @@ void catalog_load(struct catalog_routine *routine)
         load_demote(routine);
     } else if (load_is_form(routine, "delay", 4, 4)) {
         shorten_delay(routine);
+    } else if (load_is_form(routine, "limits", 3, 3) &&
+               *routine->catalog->options.level >= LEVEL_RESTORED_SETTINGS) {
+        load_report_limits(routine);
     } else if (load_is_form(routine, "state", 3, 3)) {
         load_report_all(routine);
     } else {

@@ -9,6 +9,7 @@ catalog_lib = static_library(
         'libraries.c',
         'library_changes.c',
         'limit.c',
+        'load_limits.c',
         'loading.c',
         'nodes.c',
         'peers.c',
@@ -25,10 +26,10 @@ catalog_lib = static_library(
         'users_lease.c',
     ),
     include_directories: root_inc,
-    dependencies: [call_dep, recovery_dep],
+    dependencies: [call_dep, doctor_dep, recovery_dep],
 )
 catalog_dep = declare_dependency(
     link_with: catalog_lib,
     include_directories: root_inc,
-    dependencies: [call_dep, recovery_dep],
+    dependencies: [call_dep, doctor_dep, recovery_dep],
 )

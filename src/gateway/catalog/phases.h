@@ -75,6 +75,9 @@ void standby_serve_base(struct catalog_routine *routine);
 /* CATALOG ANCESTRY [branch time] */
 void catalog_ancestry(struct catalog_routine *routine);
 
+/* load_limits.c */
+void load_report_limits(struct catalog_routine *routine);
+
 /* standby.c */
 /* Has all groups apply the delta that is decided. */
 MUST_CHECK bool standby_finish_delta(struct catalog_routine *routine, struct loading_state *state);

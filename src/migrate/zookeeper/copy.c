@@ -6,6 +6,8 @@
 #include <stdio.h>
 
 #include "backup/flush.h"
+#include "backup/footprint.h"
+#include "backup/preflight.h"
 #include "base/crc.h"
 #include "base/escape.h"
 #include "base/glob.h"
@@ -32,6 +34,8 @@ struct copy {
     struct client_link *link;
     struct walker walker;
     struct size_limit limit;
+    struct preflight_limits room;
+    struct footprint *footprint;
     struct znode_step step; /* Its kind is 0 in the first walk. */
     struct bytes top;
     bool is_subtree;
@@ -123,7 +127,8 @@ static enum status ask(struct client_link *l, const struct znode_step *step)
 static enum status learn_limit(void *context)
 {
     struct copy *c = context;
-    return size_limit_learn(&c->limit, c->link);
+    enum status s = preflight_ask(c->link, &c->room);
+    return s == STATUS_OK ? size_limit_learn(&c->limit, c->link) : s;
 }
 
 static enum status refuse_change(struct copy *c, struct bytes path)
@@ -253,6 +258,9 @@ static const char *obstacle_of(struct copy *c, const struct walked *node)
     if (node->data.size > c->limit.bytes) {
         return size_limit_explain(&c->limit, node->data.size);
     }
+    if (node->data.size + 2 * BATCH_BYTES > c->room.request_bytes) {
+        return "has too much data " MEMORY_HINT;
+    }
     if (is_masked(node->acl)) {
         return "hides the digests of its ACL; give ZooKeeper's superuser as --source-user";
     }
@@ -322,6 +330,8 @@ static enum status on_node(void *ctx, const struct walked *node)
     c->bytes += node->path.size + node->data.size;
     c->link->progress(c->link, c->bytes, 3 * c->bytes_each);
     if (c->step.kind == 0) {
+        footprint_add(c->footprint, node->path);
+        footprint_add(c->footprint, node->data);
         return STATUS_OK;
     }
     return is_top ? keep_top(c, node) : add_to_batch(c, node);
@@ -385,6 +395,17 @@ static enum status survey(struct copy *c)
                      "%" PRIu64 " of the znodes cannot be imported, so nothing was written; --skip "
                      "leaves them out, with all below them",
                      c->obstacles);
+}
+
+/* The keys stay beside the tree, so only the free space counts. */
+static enum status check_disks(struct copy *c)
+{
+    struct preflight_limits left = c->room;
+    struct error all = {0};
+    left.disk_capacity = MIN(left.disk_capacity, left.disk_free);
+    left.disk_capacity_ample = MIN(left.disk_capacity_ample, left.disk_free_ample);
+    preflight_check_disks(&left, footprint_bytes(c->footprint), &all);
+    return preflight_conclude(c->link, &all);
 }
 
 static enum status walk(struct copy *c, enum znode_step_kind kind)
@@ -503,6 +524,7 @@ enum status import_znodes(const struct import_options *o, struct walk_source *so
     c.top = source->top;
     c.is_subtree = !znode_path_is_root(c.top);
     ensure(!c.is_subtree || znode_stage_is_allowed(c.top));
+    c.footprint = footprint_create();
     recall_steps(&c);
     walker_init(&c.walker, source, c.link);
     buf_init(&c.top_part, BUF_UNBOUNDED);
@@ -513,12 +535,14 @@ enum status import_znodes(const struct import_options *o, struct walk_source *so
     s = s == STATUS_OK ? persist(c.link, learn_limit, &c) : s;
     s = s == STATUS_OK ? walker_connect(&c.walker) : s;
     s = s == STATUS_OK ? survey(&c) : s;
+    s = s == STATUS_OK ? check_disks(&c) : s;
     s = s == STATUS_OK && c.needs_sasl ? persist(c.link, check_sasl_level, c.link) : s;
     s = s == STATUS_OK ? close_tree(&c) : s;
     s = s == STATUS_OK ? fill(&c) : s;
     for (; c.answered < c.queued; c.answered++) {
         buf_deinit(&c.steps[c.answered % STEPS_MAX].encoded);
     }
+    footprint_destroy(c.footprint);
     walker_deinit(&c.walker);
     buf_deinit(&c.top_part);
     buf_deinit(&c.top_acl);

@@ -64,6 +64,9 @@ static void note_machine(struct node *node, uint64_t *figures)
     figures[HEALTH_DISK_RESERVE_BYTES] = node->disk.watch.reserve;
     figures[HEALTH_DISK_RESUME_BYTES] = node->disk.watch.resume;
     figures[HEALTH_DISK_MISSING_BYTES] = node->disk.watch.missing;
+    if (node->disk.watch.total > 0) {
+        figures[HEALTH_DISK_CAPACITY_BYTES] = MAX(disk_measure_capacity(&node->disk), 1u);
+    }
     figures[HEALTH_IS_ENCRYPTED] = node_data_key(node) != NULL;
     figures[HEALTH_IS_DISK_FULL] = node_is_out_of_space(node);
     if (node->disk_evictions.keys > 0) {

@@ -517,5 +517,13 @@ TEST(a_standby_is_behind_after_five_minutes)
     FINDS("0 standby",
           FIGURES([HEALTH_IS_STANDBY] = 1, [HEALTH_STANDBY_AGE_MS] = 300000),
           .what = "300 s old");
+    FINDS("0 standby",
+          FIGURES([HEALTH_IS_STANDBY] = 1,
+                  [HEALTH_LIMIT_BYTES] = 100,
+                  [HEALTH_LIMIT_USED_BYTES] = 110));
+    FINDS("1 standby-over-limit standby",
+          FIGURES([HEALTH_IS_STANDBY] = 1,
+                  [HEALTH_LIMIT_BYTES] = 100,
+                  [HEALTH_LIMIT_USED_BYTES] = 111));
     FINDS("1 standby-behind", FIGURES([HEALTH_IS_STANDBY] = 1, [HEALTH_STANDBY_AGE_MS] = 300001));
 }

@@ -1,0 +1,162 @@
+/* The preflights of a replay: for the path to a moment, for a standby's next file, and for opening.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "backup/footprint.h"
+#include "backup/replay_internal.h"
+#include "doctor/health.h"
+
+static bool is_too_large(const struct timeline *t, const struct timeline_file *f)
+{
+    return f->largest_bytes > t->record_bytes_max;
+}
+
+/* ---- the path to a moment -------------------------------------------------------------------- */
+
+static bool reopen(struct timeline *t, size_t i, struct error *all)
+{
+    enum status s = timeline_open(t, &t->path[i]);
+    if (s != STATUS_OK) {
+        error_join(all, s, t->error->text);
+    }
+    return s == STATUS_OK;
+}
+
+/* The cluster passes through every moment. What a delta keeps compresses like the moment before. */
+static void check_disks(struct timeline *t, const struct preflight_limits *l, struct error *all)
+{
+    bool fits_unpacked = true;
+    uint64_t peak = 0;
+    double ratio = 0;
+    for (size_t i = 0; i < t->path_count; i++) {
+        fits_unpacked = fits_unpacked && t->path[i].moment_bytes <= preflight_disk_bytes_max(l);
+    }
+    for (size_t i = t->path_count; !fits_unpacked && i-- > 0 && reopen(t, i, all);) {
+        const struct timeline_file *f = &t->path[i];
+        const struct backup_summary *summary = backup_chain_summary(f->chain);
+        uint64_t changed = MAX(summary->counted_bytes, summary->counts.bytes); /* with patches */
+        double bytes = ratio * (double)(f->moment_bytes - MIN(changed, f->moment_bytes));
+        bytes += (double)footprint_of_chain(f->chain);
+        peak = MAX(peak, (uint64_t)bytes);
+        ratio = MIN(bytes / (double)MAX(f->moment_bytes, 1u), 1.0);
+        timeline_set_aside(t, i);
+    }
+    preflight_check_disks(l, peak, all);
+}
+
+/* This tries the merges that will be sent in place of deltas with too large a value (LOAD-17). */
+static void check_records(struct replay *r, const struct preflight_limits *l, struct error *all)
+{
+    struct timeline *t = &r->timeline;
+    uint64_t checked = 0; /* the sequence of the last moment */
+    for (size_t i = t->path_count; i-- > 0;) {
+        struct timeline_file *f = &t->path[i];
+        struct timeline_file merged = {0};
+        if (f->moment.sequence <= checked || !is_too_large(t, f) || !reopen(t, i, all)) {
+            continue;
+        }
+        if (timeline_merge(t, f, &merged)) {
+            preflight_check_records(l, merged.chain, r->options->restore.note, all);
+            checked = merged.moment.sequence;
+        } else if (reopen(t, i, all)) {
+            preflight_check_records(l, f->chain, r->options->restore.note, all);
+        }
+        timeline_close(t, &merged);
+        timeline_set_aside(t, i);
+    }
+}
+
+void replay_check_data(struct restore *restore, const struct preflight_limits *l, struct error *all)
+{
+    struct replay *r = replay_of(restore);
+    r->timeline.record_bytes_max = preflight_record_bytes_max(l->element_bytes);
+    if (r->timeline.path_count > 0) {
+        check_disks(&r->timeline, l, all);
+        check_records(r, l, all);
+    } else if (r->file.chain != NULL) {
+        preflight_check_backup(l, r->file.chain, r->options->restore.note, all);
+    }
+}
+
+/* ---- a standby ------------------------------------------------------------------------------- */
+
+static void replace_file(struct replay *r, struct timeline_file other)
+{
+    timeline_close(&r->timeline, &r->file);
+    r->file = other;
+}
+
+/* The nodes may have got more memory or less, so they are asked for each file that needs much. */
+enum status replay_fit_file(struct replay *r)
+{
+    struct timeline *t = &r->timeline;
+    struct preflight_limits limits = {.element_bytes = MEMORY_ELEMENT_BYTES_MIN};
+    struct timeline_file other = {0};
+    struct error all = {0};
+    enum status s = STATUS_OK;
+    if (r->file.largest_bytes > preflight_record_bytes_max(limits.element_bytes)) {
+        s = preflight_ask(r->restore.link, &limits);
+    }
+    t->record_bytes_max = preflight_record_bytes_max(limits.element_bytes);
+    if (s == STATUS_OK && timeline_merge(t, &r->file, &other)) {
+        replace_file(r, other);
+    }
+    if (s == STATUS_OK && is_too_large(t, &r->file) &&
+        timeline_later_full(t, &r->file.moment, &other) == STATUS_OK) {
+        replace_file(r, other);
+    }
+    s = s == STATUS_OK ? blame_files(r, timeline_open(t, &r->file)) : s;
+    if (s == STATUS_OK) {
+        preflight_check_records(&limits, r->file.chain, NULL, &all);
+        s = blame_files(r, preflight_conclude(r->restore.link, &all));
+    }
+    if (s != STATUS_OK) {
+        timeline_close(t, &r->file);
+    }
+    return s;
+}
+
+static void announce_eviction(struct replay *r, const struct preflight_limits *l)
+{
+    char line[KIB];
+    if (l->used_bytes > l->maxmemory) {
+        (void)snprintf(line,
+                       sizeof line,
+                       "the data is %" PRIu64 " bytes above maxmemory, so the cluster will %s",
+                       l->used_bytes - l->maxmemory,
+                       l->evicts ? "evict keys" : "refuse writes that add data");
+        r->options->restore.note(line);
+        r->has_announced_eviction = true;
+    }
+    if (l->evicts && l->disk_free_ample == 0) {
+        r->options->restore.note("the disks are short, so the cluster will evict keys");
+        r->has_announced_eviction = true;
+    }
+}
+
+enum status replay_check_promotion(struct replay *r)
+{
+    struct client_link *link = r->restore.link;
+    struct preflight_limits l;
+    struct error all = {0};
+    enum status s = preflight_check_rights(link, PREFLIGHT_DELTAS | PREFLIGHT_CLOCK, &all);
+    s = s == STATUS_OK ? preflight_ask(link, &l) : s;
+    if (s != STATUS_OK) {
+        return s;
+    }
+    if (!r->options->restore.accepts_loss && health_is_far_above_limit(l.used_bytes, l.maxmemory)) {
+        preflight_check_maxmemory(&l, l.used_bytes, &all);
+    }
+    if (!r->options->restore.accepts_loss && l.evicts && l.disk_free_ample == 0) {
+        error_join(
+            &all,
+            STATUS_NO_SPACE,
+            "the standby's disks are so short that keys would be evicted; first make room, or "
+            "send `CONFIG SET maxmemory-policy noeviction`");
+    }
+    if (all.code == STATUS_OK && !r->has_announced_eviction) {
+        announce_eviction(r, &l);
+    }
+    return preflight_conclude(link, &all);
+}
