@@ -38,35 +38,43 @@ def put(db: sqlite3.Connection, key: bytes, value: bytes | None) -> None:
 
 
 def fetch(db: sqlite3.Connection, keys: list[bytes]) -> None:
-    for key, value in zip(keys, call("MGET", *keys) if keys else []):
-        put(db, key, value)
+    try:
+        for key, value in zip(keys, call("MGET", *keys) if keys else []):
+            put(db, key, value)
+    except ResponseError:
+        if len(keys) == 1:
+            raise
+        # Together the values may be too large for one reply.
+        fetch(db, keys[::2])
+        fetch(db, keys[1::2])
 
 
 def apply(db: sqlite3.Connection, changes: list[Any]) -> bool:
     """Returns whether it has fetched a value, which may be ahead of the position."""
-    has_fetched = False
+    wanted = set()
     for event, _database, key, kind, _version, value in changes:
         if event == b"flushed":
             db.execute("DELETE FROM strings WHERE slot BETWEEN ? AND ?", value)
         elif event == b"set" and kind == b"string" and value is None:
-            fetch(db, [key])
-            has_fetched = True
+            wanted.add(key)
         else:
             put(db, key, value)
-    return has_fetched
+    # A call for each change would be slower than the writers.
+    fetch(db, list(wanted))
+    return bool(wanted)
 
 
 def copy(db: sqlite3.Connection, prefix: bytes) -> bytes:
     """The scan sees each key at another time. The changes since its start even that out."""
     position: bytes = call("CHANGES.POSITION")
     db.execute("DELETE FROM strings")
-    cursor, behind = None, 1
+    cursor = None
     while cursor != 0:
         cursor, keys = call("SCAN", cursor or 0, "COUNT", 1000)
         fetch(db, [key for key in keys if key.startswith(prefix)])
-    while behind > 0:
-        position, _, changes, behind = call("CHANGES.READ", position, "PREFIX", prefix)
-        behind += apply(db, changes)
+        # A long scan may outlast the history, so the position moves along.
+        position, _, changes, _ = call("CHANGES.READ", position, "PREFIX", prefix, "COUNT", 10000)
+        apply(db, changes)
     return position
 
 
@@ -77,7 +85,8 @@ def follow(db: sqlite3.Connection, prefix: bytes, position: bytes) -> None:
         reply = call("CHANGES.READ", position, "PREFIX", prefix, "BLOCK", wait_ms, "WHOLE")
         position, is_whole, changes, behind = reply
         is_ahead = apply(db, changes) or (is_ahead and behind > 0)
-        if is_whole and (not is_ahead or time.monotonic() > committed + AHEAD_SECONDS_MAX):
+        is_overdue = time.monotonic() > committed + AHEAD_SECONDS_MAX
+        if (is_whole and not is_ahead) or (is_ahead and is_overdue):
             db.execute("DELETE FROM progress")
             db.execute("INSERT INTO progress VALUES (?, ?, ?)", [prefix, position, not is_ahead])
             db.commit()

@@ -321,6 +321,17 @@ def test_the_mirror_outlasts_kills_a_flush_and_a_gap(cluster):
             c.call("SET", "account:busy", 1)
             query = "SELECT 1 FROM strings WHERE key = ?", [b"account:busy"]
             wait_until(lambda: db.execute(*query).fetchall(), TEST_SECONDS, "a commit amid writes")
+        path = path.with_name("first.db")
+
+        def is_copied_amid_writes():
+            c.pipeline([("MSET", *[f"account:hot{n // 2}" for n in range(200)])] * 5)
+            with suppress(sqlite3.OperationalError), closing(
+                sqlite3.connect(f"file:{path}?mode=ro", uri=True)
+            ) as db:
+                return db.execute(*query).fetchall()
+
+        with transfers(cluster), mirroring(cluster, path):
+            wait_until(is_copied_amid_writes, TEST_SECONDS, "the first copy")
 
 
 run([test for name, test in list(globals().items()) if name.startswith("test_")])
