@@ -384,4 +384,5 @@ def test_a_large_delta_and_a_full_backup_that_pauses() -> None:
     fresh.check_paused(fresh.files()[0])
 
 
-run([value for name, value in list(globals().items()) if name.startswith("test_")], 400)
+if __name__ == "__main__":
+    run([value for name, value in list(globals().items()) if name.startswith("test_")], 400)
