@@ -16,7 +16,7 @@ custom_target(
     install: true,
     install_dir: get_option('datadir') / 'bash-completion/completions',
 )
-foreach unit : ['dougong', 'dougong-backup-follow', 'dougong-standby']
+foreach unit : ['dougong', 'dougong-backup-follow', 'dougong-offsite', 'dougong-standby']
     configure_file(
         input: unit + '.service.in',
         output: unit + '.service',
@@ -24,6 +24,7 @@ foreach unit : ['dougong', 'dougong-backup-follow', 'dougong-standby']
         install_dir: get_option('prefix') / 'lib/systemd/system',
     )
 endforeach
+install_data('dougong-offsite', install_dir: get_option('bindir'), install_mode: 'rwxr-xr-x')
 install_data(
     'dougong.sysusers',
     rename: 'dougong.conf',

@@ -369,6 +369,17 @@ def test_tls() -> None:
         site.settle(3, options)
 
 
+def test_the_api_takes_the_offsite_manifests() -> None:
+    """The image of rclone is not at hand, so test_offsite.py runs the commands of these pods."""
+    folder = Path(temp_dir())
+    (folder / "install").symlink_to(ROOT / "install")
+    (folder / "rclone.conf").touch()
+    kubectl = shlex.join([*plane.kubectl("default"), "--dry-run=server"])
+    for index in 0, 1:
+        script = block("docs/operate/offsite.md", "In Kubernetes", index)
+        must("env", "-C", folder, "sh", "-ec", script.replace("kubectl", kubectl))
+
+
 if __name__ == "__main__":
     if os.geteuid() != 0 or not (PROGRAMS / "kubectl").exists():
         sys.exit("test_kubernetes: this needs root, and micromamba for `make kubernetes-test`")
@@ -385,6 +396,7 @@ if __name__ == "__main__":
                 test_updates_and_drains_wait_for_a_pod_that_catches_up,
                 test_shrinking_and_growing,
                 test_backup_and_restore,
+                test_the_api_takes_the_offsite_manifests,
                 test_recover,
                 test_from_the_rolling_manifest,
                 test_tls,

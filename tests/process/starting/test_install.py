@@ -27,6 +27,7 @@ COMMAND_SECONDS = 60
 READY_SECONDS = 40
 INSTALLED = [
     "bin/dougong",
+    "bin/dougong-offsite",
     "include/dougong/ring.h",
     "lib/libdougong-ring.a",
     "lib/libdougong-ring.so",
@@ -34,6 +35,7 @@ INSTALLED = [
     "lib/libdougong-ring.so.0.1.0",
     "lib/pkgconfig/dougong-ring.pc",
     "lib/systemd/system/dougong-backup-follow.service",
+    "lib/systemd/system/dougong-offsite.service",
     "lib/systemd/system/dougong-standby.service",
     "lib/systemd/system/dougong.service",
     "lib/sysusers.d/dougong.conf",
@@ -168,6 +170,12 @@ def test_systemd_takes_the_unit():
         raise Skipped("systemd does not run here, and only root could make its folder in /run")
     status, out, complaint = call(["systemd-analyze", "verify", "--man=no", own], folder)
     check_eq((status, out + complaint), (0, ""), "systemd-analyze verify")
+    for other in unit.parent.glob("dougong-*"):
+        own = Path(folder, other.name)
+        own.write_text(
+            re.sub(r"(?m)^ExecStart=\S+/", f"ExecStart={prefix}/bin/", other.read_text())
+        )
+        check_eq(output(["systemd-analyze", "verify", "--man=no", own], folder), "", other.name)
 
 
 def output(words, folder, **env):

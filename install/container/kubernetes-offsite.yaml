@@ -1,0 +1,86 @@
+# Writes encrypted deltas, and copies them to another site; see docs/operate/offsite.md.
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: dougong-deltas
+spec:
+  accessModes: [ReadWriteOnce]
+  resources:
+    requests: {storage: 150Gi}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: dougong-offsite
+spec:
+  # A directory has one writer.
+  replicas: 1
+  strategy: {type: Recreate}
+  selector:
+    matchLabels: {app.kubernetes.io/name: dougong-offsite}
+  template:
+    metadata:
+      labels: {app.kubernetes.io/name: dougong-offsite}
+    spec:
+      terminationGracePeriodSeconds: 120
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      initContainers:
+        - name: rclone
+          image: docker.io/rclone/rclone:1.73
+          # As a sidecar (Kubernetes 1.29) it stops last, and so sends the last delta too.
+          restartPolicy: Always
+          command: [sh, /script/dougong-offsite, follow, /data/deltas, $(REMOTE)]
+          env:
+            - name: REMOTE
+              valueFrom: {configMapKeyRef: {name: dougong-offsite, key: remote}}
+            - {name: RCLONE_CONFIG, value: /rclone/rclone.conf}
+            - {name: OFFSITE_KEEP, value: 30d}
+          resources:
+            requests: {cpu: 100m, memory: 512Mi}
+          securityContext: &confined
+            readOnlyRootFilesystem: true
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: script, mountPath: /script}
+            - {name: rclone, mountPath: /rclone}
+            - {name: tmp, mountPath: /tmp}
+            - {name: deltas, mountPath: /data, readOnly: true}
+      containers:
+        - name: backup
+          image: localhost/dougong
+          imagePullPolicy: IfNotPresent
+          command: [dougong, backup, --follow, /data/deltas, --keep=7d, --keep-free=0, --key-file=/key/key]
+          args:
+            - --connect=dougong-0.$(DOMAIN):7379,dougong-1.$(DOMAIN):7379,dougong-2.$(DOMAIN):7379
+            - --pass-file=/secret/password
+            #tls - --tls
+            #tls - --cacert=/tls/ca.crt
+          env:
+            - name: NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - name: DOMAIN
+              value: dougong-nodes.$(NAMESPACE).svc.cluster.local
+          resources:
+            requests: {cpu: 250m, memory: 512Mi}
+          securityContext: *confined
+          volumeMounts:
+            - {name: secret, mountPath: /secret}
+            #tls - {name: tls, mountPath: /tls}
+            - {name: key, mountPath: /key}
+            - {name: deltas, mountPath: /data}
+      volumes:
+        - {name: secret, secret: {secretName: dougong, defaultMode: 0440}}
+        #tls - {name: tls, secret: {secretName: dougong-ca}}
+        - {name: key, secret: {secretName: dougong-backup, defaultMode: 0440}}
+        - {name: rclone, secret: {secretName: dougong-offsite, defaultMode: 0440}}
+        - {name: script, configMap: {name: dougong-offsite}}
+        - {name: tmp, emptyDir: {}}
+        - {name: deltas, persistentVolumeClaim: {claimName: dougong-deltas}}
