@@ -171,6 +171,14 @@ groups:
           summary: "{{ $labels.instance }} cannot write all of its audit log."
           description: Its log has the reason, in a line with audit_log_failing.
 
+      - alert: DougongDataKeyLost
+        expr: max without (sibling) (dougong_data_key_lost) == 1
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} no longer gets the key of its data, and could not restart."
+          description: Keep it running. Put the old key back, or take a backup now.
+
       - alert: DougongCertificateExpiring
         expr: |
           min without (sibling) (dougong_certificate_expiry_timestamp_seconds) - time() < 14 * 86400

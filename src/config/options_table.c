@@ -346,7 +346,8 @@ const struct option options_server_table[] = {
     {"--data-key-command", "COMMAND", OPTION_TEXT, offsetof(struct options, data_key.command),
      .topic = OPTION_TOPIC_ACCESS,
      .help = "a shell command that prints the key of the data directory. It runs at each\n"
-             "start, and has 60 s unless that is at a terminal."},
+             "start, twice at the first, and has 60 s unless that is at a terminal. Later it\n"
+             "runs every 10 minutes and for the doctor, to check that it still does."},
     {"--reset-default-user", NULL, OPTION_FLAG, offsetof(struct options, node.resets_default_user),
      .topic = OPTION_TOPIC_ACCESS,
      .help = "ends a lock-out: turns the cluster's user default on, with this node's password\n"

@@ -86,7 +86,8 @@ check_fn check_link_full, add_voters_behind_in_time;
 /* checks_machines.c */
 check_fn check_disk_full, check_disk_filling, check_disk_slow, check_clock_skew,
     check_time_disputed, check_time_ahead, check_mixed_builds, check_shared_host, check_shared_zone,
-    check_certificate, check_revoked, check_crl, check_unloaded_tls, check_mixed_encryption;
+    check_certificate, check_revoked, check_crl, check_unloaded_tls, check_data_key,
+    check_mixed_encryption;
 /* checks_load.c */
 check_fn check_hot_key, check_cross_group, check_old_transaction, check_idle_cores;
 /* checks_zones.c */

@@ -316,6 +316,18 @@ void check_shared_host(const struct exam *e, struct finding *f)
     }
 }
 
+void check_data_key(const struct exam *e, struct finding *f)
+{
+    exam_each(n, e) {
+        uint64_t state = exam_figure(e, n, HEALTH_KEY_STATE);
+        if (state == HEALTH_KEY_REPLACED) {
+            finding_add(f, n, "now gets another data key than the one that opens its directory");
+        } else if (state == HEALTH_KEY_MISSING) {
+            finding_add(f, n, "can no longer fetch its data key, and its log says why");
+        }
+    }
+}
+
 void check_mixed_encryption(const struct exam *e, struct finding *f)
 {
     uint32_t encrypted = exam_next(e, 0);

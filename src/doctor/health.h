@@ -97,7 +97,15 @@ enum health_figure {
     HEALTH_HAS_UNLOADED_TLS, /* The files of TLS have changed, and are not in use. */
     HEALTH_IS_ENCRYPTED,
     HEALTH_DISK_CAPACITY_BYTES, /* how large the store may grow; 0 if that is unknown */
+    HEALTH_KEY_STATE,           /* enum health_key */
     HEALTH_FIGURE_COUNT
+};
+
+/* This says what a node would get as the key of its directory, if it started now. */
+enum health_key {
+    HEALTH_KEY_FITS, /* as far as it knows */
+    HEALTH_KEY_REPLACED,
+    HEALTH_KEY_MISSING,
 };
 
 enum health_import {

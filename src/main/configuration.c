@@ -12,6 +12,7 @@
 #include "acl/password.h"
 #include "adapters/uv/uv_env.h"
 #include "adapters/uv/uv_log.h"
+#include "base/level.h"
 #include "base/mem.h"
 #include "cluster/cluster.h"
 #include "cluster/identity/identity.h"
@@ -266,11 +267,34 @@ bool configuration_load(struct configuration *c, int arg_count, char **args)
     return true;
 }
 
+/* Where a node or its sibling is encrypted already, opening that proves the key (SEAL-6). */
+static bool is_key_new(const struct configuration *c)
+{
+    struct uv_env *env = uv_env_create();
+    bool is_new = true;
+    for (uint32_t i = 0; i < c->siblings && is_new; i++) {
+        char dir[PATH_MAX];
+        struct identity identity = {0};
+        struct error ignored;
+        sibling_dir(c->options.node.data_dir, i, dir);
+        is_new =
+            strlen(dir) >= NODE_PATH_BYTES ||
+            identity_load(uv_env_port(env), dir, LEVEL_NEWEST, &identity, &ignored) != STATUS_OK ||
+            !identity.data_key.is_set;
+        identity_deinit(&identity);
+    }
+    uv_env_destroy(env);
+    return is_new;
+}
+
 /* A service is not restarted after EXIT_USAGE, but a store of keys may be away only for a while. */
 int configuration_fetch_key(struct configuration *c)
 {
     struct error error;
     enum status s = key_file_fetch(&c->data_key, "data-key", &c->options.data_key, &error);
+    if (s == STATUS_OK && c->data_key.secret.size > 0 && is_key_new(c)) {
+        s = key_file_prove(&c->data_key, "data-key", &c->options.data_key, &error);
+    }
     if (s == STATUS_OK) {
         return EXIT_SUCCESS;
     }

@@ -14,6 +14,7 @@
 #include "main/bundle.h"
 #include "main/configuration.h"
 #include "main/http_port.h"
+#include "main/key_watch.h"
 #include "main/large_blocks.h"
 #include "main/local.h"
 #include "main/memory.h"
@@ -36,6 +37,7 @@
 #define TICK_MS 1000u
 
 struct program {
+    const struct configuration *configuration;
     struct uv_env *env;
     struct node *node;
     struct sibling *sibling; /* NULL without a supervisor */
@@ -110,6 +112,7 @@ static void tick(struct env_timer *timer)
     const struct sibling *sibling = program->sibling;
     process_watch_cores(uv_env_port(program->env),
                         sibling != NULL ? sibling->server.node_count : 1);
+    key_watch_tick(program->configuration, uv_env_port(program->env));
     env_timer_start(uv_env_port(program->env), timer, TICK_MS);
 }
 
@@ -191,6 +194,7 @@ static struct node_options node_options_of(const struct configuration *c, struct
         .loop_cpu_us = process_loop_cpu_us,
         .requirepass = options->requirepass,
         .data_secret.bytes = c->data_key.secret,
+        .key_state = key_watch_state,
         .describe_process = process_describe,
         .count_files = process_count_files,
         .stop_wanted = on_stop_wanted,
@@ -236,7 +240,10 @@ static int run_node(struct configuration *c, struct sibling *sibling, bool *out_
     const struct options *options = &c->options;
     struct addresses lists;
     struct node_options node_options = node_options_of(c, &lists);
-    struct program program = {.env = create_env(sibling), .sibling = sibling, .tick.cb = tick};
+    struct program program = {.configuration = c,
+                              .env = create_env(sibling),
+                              .sibling = sibling,
+                              .tick.cb = tick};
     uv_env_set_log_level(program.env, c->log_level);
     if (!keep_files(program.env, options, &node_options)) {
         uv_env_destroy(program.env);

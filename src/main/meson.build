@@ -21,6 +21,7 @@ main_lib = static_library(
         'cores.c',
         'http_port.c',
         'idle_cores.c',
+        'key_watch.c',
         'local.c',
         'loopback.c',
         'memory.c',

@@ -45,23 +45,27 @@ static enum status rekey_dir(struct rekey *r, const char *dir, struct error *err
 }
 
 /* The old key would still open what was set aside. That may also have an even older one. */
-static void rekey_aside(struct rekey *r, const char *dir)
+static enum status rekey_aside(struct rekey *r, const char *dir, struct error *error)
 {
     DIR *listing = opendir(dir);
     if (listing == NULL) {
-        return;
+        return errno == ENOENT ? STATUS_OK
+                               : error_set(error, STATUS_IO, "%s: %s", dir, strerror(errno));
     }
-    for (const struct dirent *e; (e = readdir(listing)) != NULL;) {
+    enum status s = STATUS_OK;
+    for (const struct dirent *e; s == STATUS_OK && (e = readdir(listing)) != NULL;) {
         char path[PATH_MAX + sizeof e->d_name];
-        struct error error;
         (void)snprintf(path, sizeof path, "%s/%s", dir, e->d_name);
         bool is_aside = strstr(e->d_name, "damaged.") == e->d_name ||
                         strstr(e->d_name, "replaced.") == e->d_name;
-        if (is_aside && strlen(path) < NODE_PATH_BYTES && rekey_dir(r, path, &error) != STATUS_OK) {
-            usage_warn("%s keeps its key: %s", path, error.text);
+        s = is_aside && strlen(path) < NODE_PATH_BYTES ? rekey_dir(r, path, error) : STATUS_OK;
+        if (s != STATUS_OK && s != STATUS_IO && s != STATUS_NO_SPACE) {
+            usage_warn("%s keeps its key: %s", path, error->text);
+            s = STATUS_OK;
         }
     }
     (void)closedir(listing);
+    return s;
 }
 
 static enum status rekey_server(struct rekey *r, const char *server_dir, struct error *error)
@@ -80,37 +84,18 @@ static enum status rekey_server(struct rekey *r, const char *server_dir, struct 
     for (uint32_t i = 0; i < count; i++) {
         sibling_dir(server_dir, i, dir);
         enum status s = rekey_dir(r, dir, error);
+        s = s == STATUS_OK ? rekey_aside(r, dir, error) : s;
         if (s != STATUS_OK) {
             return r->done > 0 || s == STATUS_IO
                        ? error_advise(error, s, "keep both keys, and run this again")
                        : s;
         }
-        rekey_aside(r, dir);
     }
     return r->done > 0 ? STATUS_OK
                        : error_set(error,
                                    STATUS_INVALID,
                                    "%s is not an encrypted node's directory",
                                    server_dir);
-}
-
-/* Nobody would have the key of a command that makes one up, and all data would be lost. */
-static enum status fetch_new_key(struct rekey *r,
-                                 const struct options_data_key *from,
-                                 struct error *error)
-{
-    struct key_file again;
-    enum status s = key_file_fetch(&r->new_key, "new-key", from, error);
-    if (s != STATUS_OK || from->command == NULL) {
-        return s;
-    }
-    s = key_file_fetch(&again, "new-key", from, error);
-    if (s == STATUS_OK && !bytes_equal(again.secret, r->new_key.secret)) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "--new-key-command prints another key each time; store the key first");
-    }
-    return s;
 }
 
 int rekey_run(struct command_line *line)
@@ -120,7 +105,8 @@ int rekey_run(struct command_line *line)
     struct error *error = &line->error;
     enum status s = options_parse_rekey(line, &o);
     s = s == STATUS_OK ? key_file_fetch(&r.key, "data-key", &o.data_key, error) : s;
-    s = s == STATUS_OK ? fetch_new_key(&r, &o.new_key, error) : s;
+    s = s == STATUS_OK ? key_file_fetch(&r.new_key, "new-key", &o.new_key, error) : s;
+    s = s == STATUS_OK ? key_file_prove(&r.new_key, "new-key", &o.new_key, error) : s;
     if (s == STATUS_OK && bytes_equal(r.key.secret, r.new_key.secret)) {
         s = error_set(error, STATUS_INVALID, "the new key is the same as the old one");
     }

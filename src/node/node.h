@@ -11,6 +11,7 @@
 #include "base/status.h"
 #include "cluster/identity/rebuild.h"
 #include "config/node_config.h"
+#include "doctor/health.h"
 #include "env/env.h"
 #include "evict/settings.h"
 #include "gateway/txn/combine/combine.h"
@@ -108,6 +109,8 @@ struct node_options {
     bool is_script_time_given;       /* Then a time of 0 means no limit, and not the default. */
     /* Supplies process facts for INFO. It may be NULL. */
     void (*describe_process)(struct node_process *out);
+    /* Returns what the last look at the secret's origin has found. It may be NULL. */
+    enum health_key (*key_state)(bool wants_news);
     /* Returns how many files are open, or 0, and gets their limit. It may be NULL. */
     uint64_t (*count_files)(uint64_t *out_max);
     /* This runs at the end of a turn in which a client sent SHUTDOWN or the node was removed, and

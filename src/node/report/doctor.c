@@ -68,6 +68,9 @@ static void note_machine(struct node *node, uint64_t *figures)
         figures[HEALTH_DISK_CAPACITY_BYTES] = MAX(disk_measure_capacity(&node->disk), 1u);
     }
     figures[HEALTH_IS_ENCRYPTED] = node_data_key(node) != NULL;
+    if (node->options.key_state != NULL) {
+        figures[HEALTH_KEY_STATE] = node->options.key_state(true);
+    }
     figures[HEALTH_IS_DISK_FULL] = node_is_out_of_space(node);
     if (node->disk_evictions.keys > 0) {
         figures[HEALTH_DISK_EVICTED_KEYS] = node->disk_evictions.keys;

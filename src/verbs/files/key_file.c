@@ -6,24 +6,34 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <libgen.h>
 #include <limits.h>
 #include <poll.h>
 #include <signal.h>
+#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/codec.h"
 #include "config/options.h"
-#include "verbs/exit.h"
+#include "verbs/files/descriptor.h"
 #include "verbs/net/ask.h"
+#include "verbs/usage.h"
 
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
 #define MARK_BYTES (sizeof BYTE_ORDER_MARK - 1)
 #define POLL_MS 10
+#define PIPE_PATIENCE_MS 3000
+/* After so long, an output that has the time in seconds is another. */
+#define PROOF_PAUSE_MS 1000
 #define ADVICE "; `openssl rand -hex 32` prints a good one"
+
+enum attendance {
+    ATTENDED, /* The operator may type a password, or feed a pipe late. */
+    UNATTENDED,
+};
 
 static void encode_utf8(struct encoder *e, uint32_t point)
 {
@@ -116,51 +126,89 @@ static const char *parse_and_wipe(struct key_file *k, uint8_t *bytes, size_t siz
     return problem;
 }
 
-/*
- * A key is often made just before its first use, and a loss of power must not leave data that
- * nothing opens. Pipes and read-only mounts cannot be synced, and need not be.
- */
-static void try_sync(FILE *file, const char *path)
+static const char *read_descriptor(struct key_file *k, int fd)
 {
-    char whole[PATH_MAX];
-    if (fsync(fileno(file)) != 0 || realpath(path, whole) == NULL) {
-        return;
+    uint8_t bytes[KEY_FILE_BYTES_MAX + 1];
+    size_t size = 0;
+    for (ssize_t got = 1; got != 0 && size<sizeof bytes; size += got> 0 ? (size_t)got : 0) {
+        got = read(fd, bytes + size, sizeof bytes - size);
+        if (got < 0 && errno != EINTR) {
+            explicit_bzero(bytes, size);
+            return strerror(errno);
+        }
     }
-    int dir = open(dirname(whole), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (dir >= 0) {
-        (void)fsync(dir);
-        (void)close(dir);
+    return parse_and_wipe(k, bytes, size);
+}
+
+/* Opens a pipe only if somebody writes to it soon, where `open` would wait for ever. */
+static int open_unattended(const char *path)
+{
+    struct pollfd p = {.fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK), .events = POLLIN};
+    if (p.fd >= 0 && (poll(&p, 1, PIPE_PATIENCE_MS) != 1 || fcntl(p.fd, F_SETFL, 0) != 0)) {
+        (void)close(p.fd);
+        errno = ETIMEDOUT;
+        return -1;
     }
+    return p.fd;
 }
 
 /* Returns NULL, or what is wrong. */
-static const char *read_file(struct key_file *k, const char *path)
+static const char *read_file(struct key_file *k, const char *path, enum attendance attendance)
 {
-    FILE *file = fopen(path, "rbe");
-    if (file == NULL) {
+    struct stat st;
+    int fd = attendance == UNATTENDED ? open_unattended(path) : open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
         return strerror(errno);
     }
-    uint8_t bytes[KEY_FILE_BYTES_MAX + 1];
-    size_t size = fread(bytes, 1, sizeof bytes, file);
-    const char *problem = ferror(file) != 0 ? strerror(errno) : parse_and_wipe(k, bytes, size);
-    try_sync(file, path);
-    (void)fclose(file);
+    k->is_stored = fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && st.st_nlink > 0;
+    const char *problem = read_descriptor(k, fd);
+    (void)close(fd);
     return problem;
+}
+
+/*
+ * A key is often made just before its first use, and a loss of power must not leave data that
+ * nothing opens. Read-only mounts and unreadable directories cannot be synced, which is no failure.
+ */
+static enum status make_durable(const char *option, const char *path, struct error *error)
+{
+    char whole[PATH_MAX];
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    bool is_synced = fd >= 0 && descriptor_sync(fd) && realpath(path, whole) != NULL &&
+                     descriptor_sync_name(whole);
+    int cause = is_synced ? 0 : errno;
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+    if (cause != EIO && cause != ENOSPC && cause != EDQUOT) {
+        return STATUS_OK;
+    }
+    return error_set(error,
+                     STATUS_IO,
+                     "--%s-file %s: cannot sync it: %s",
+                     option,
+                     path,
+                     strerror(cause));
 }
 
 /*
  * The output ends with the command, because an agent that it starts may keep the pipe open. At a
  * terminal there is no time limit, as somebody may have to type a password.
  */
-static enum status collect(struct key_file *k, pid_t pid, int output, struct error *error)
+static enum status collect(struct key_file *k,
+                           pid_t pid,
+                           int output,
+                           enum attendance attendance,
+                           struct error *error)
 {
     uint8_t bytes[KEY_FILE_BYTES_MAX + 1];
     size_t size = 0;
     int status = 0;
     bool has_ended = false;
     bool is_late = false;
-    uint64_t until_ms =
-        isatty(STDIN_FILENO) == 1 ? UINT64_MAX : ask_now_ms() + KEY_FILE_COMMAND_MS_MAX;
+    uint64_t until_ms = attendance == ATTENDED && isatty(STDIN_FILENO) == 1
+                            ? UINT64_MAX
+                            : ask_now_ms() + KEY_FILE_COMMAND_MS_MAX;
     while (!has_ended && !is_late && size < sizeof bytes) {
         (void)poll(NULL, 0, POLL_MS);
         has_ended = waitpid(pid, &status, WNOHANG) == pid;
@@ -169,7 +217,7 @@ static enum status collect(struct key_file *k, pid_t pid, int output, struct err
         size += got > 0 ? (size_t)got : 0;
     }
     if (!has_ended) {
-        (void)kill(pid, SIGKILL);
+        (void)kill(attendance == UNATTENDED ? -pid : pid, SIGKILL);
         (void)waitpid(pid, NULL, 0);
     }
     const char *problem = parse_and_wipe(k, bytes, size);
@@ -189,8 +237,37 @@ static enum status collect(struct key_file *k, pid_t pid, int output, struct err
     return problem == NULL ? STATUS_OK : error_set(error, STATUS_IO, "its output: %s", problem);
 }
 
+/* A fork would copy the page tables of a running node. Unattended commands get no terminal. */
+static pid_t spawn(const char *command, int output, enum attendance attendance)
+{
+    char *argv[] = {(char[]){"sh"}, (char[]){"-c"}, (char *)(uintptr_t)command, NULL};
+    posix_spawn_file_actions_t actions;
+    posix_spawnattr_t attributes;
+    sigset_t none;
+    pid_t pid = -1;
+    (void)sigemptyset(&none);
+    ensure(posix_spawn_file_actions_init(&actions) == 0 && posix_spawnattr_init(&attributes) == 0);
+    int failure = posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
+    if (failure == 0 && attendance == UNATTENDED) {
+        (void)posix_spawnattr_setsigmask(&attributes, &none);
+        (void)posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK);
+        failure =
+            posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
+    }
+    if (failure == 0) {
+        failure = posix_spawn(&pid, "/bin/sh", &actions, &attributes, argv, environ);
+    }
+    (void)posix_spawn_file_actions_destroy(&actions);
+    (void)posix_spawnattr_destroy(&attributes);
+    errno = failure;
+    return failure == 0 ? pid : -1;
+}
+
 /* No error repeats the command, which may hold a token. */
-static enum status run_command(struct key_file *k, const char *command, struct error *error)
+static enum status run_command(struct key_file *k,
+                               const char *command,
+                               enum attendance attendance,
+                               struct error *error)
 {
     int ends[2];
     if (pipe2(ends, O_CLOEXEC) != 0) {
@@ -198,28 +275,23 @@ static enum status run_command(struct key_file *k, const char *command, struct e
     }
     /* While SIGCHLD is ignored, as in a container's first process, exit statuses are lost. */
     sighandler_t before = signal(SIGCHLD, SIG_DFL);
-    pid_t pid = fcntl(ends[0], F_SETFL, O_NONBLOCK) == 0 ? fork() : -1;
-    if (pid == 0) {
-        if (dup2(ends[1], STDOUT_FILENO) >= 0) {
-            (void)execl("/bin/sh", "sh", "-c", command, (char *)NULL);
-        }
-        perror("dougong: /bin/sh");
-        _exit(EXIT_CANNOT_RUN);
-    }
-    enum status s = pid > 0 ? collect(k, pid, ends[0], error)
-                            : error_set(error, STATUS_IO, "%s", strerror(errno));
+    pid_t pid = fcntl(ends[0], F_SETFL, O_NONBLOCK) == 0 ? spawn(command, ends[1], attendance) : -1;
+    enum status s = pid > 0 ? collect(k, pid, ends[0], attendance, error)
+                            : error_set(error, STATUS_IO, "/bin/sh: %s", strerror(errno));
     (void)signal(SIGCHLD, before);
     (void)close(ends[0]);
     (void)close(ends[1]);
     return s;
 }
 
-enum status key_file_fetch(struct key_file *k,
-                           const char *option,
-                           const struct options_data_key *from,
-                           struct error *error)
+static enum status fetch(struct key_file *k,
+                         const char *option,
+                         const struct options_data_key *from,
+                         enum attendance attendance,
+                         struct error *error)
 {
     k->secret = (struct bytes){0};
+    k->is_stored = false;
     if (from->file != NULL && from->command != NULL) {
         return error_set(error,
                          STATUS_INVALID,
@@ -228,13 +300,93 @@ enum status key_file_fetch(struct key_file *k,
                          option);
     }
     if (from->command != NULL) {
-        enum status s = run_command(k, from->command, error);
+        enum status s = run_command(k, from->command, attendance, error);
         return s == STATUS_OK ? s : error_wrap(error, s, "--%s-command", option);
     }
-    const char *problem = from->file != NULL ? read_file(k, from->file) : NULL;
+    const char *problem = from->file != NULL ? read_file(k, from->file, attendance) : NULL;
     return problem == NULL
                ? STATUS_OK
                : error_set(error, STATUS_INVALID, "--%s-file %s: %s", option, from->file, problem);
+}
+
+enum status key_file_fetch(struct key_file *k,
+                           const char *option,
+                           const struct options_data_key *from,
+                           struct error *error)
+{
+    enum status s = fetch(k, option, from, ATTENDED, error);
+    return s == STATUS_OK && k->is_stored ? make_durable(option, from->file, error) : s;
+}
+
+/* Returns CORRUPT, and no error, if the key is another. */
+static enum status compare(struct bytes secret,
+                           const char *option,
+                           const struct options_data_key *from,
+                           enum attendance attendance,
+                           struct error *error)
+{
+    struct key_file again;
+    enum status s = fetch(&again, option, from, attendance, error);
+    if (s == STATUS_OK && !bytes_equal(again.secret, secret)) {
+        s = STATUS_CORRUPT;
+    }
+    explicit_bzero(&again, sizeof again);
+    return s;
+}
+
+enum status key_file_compare(struct bytes secret,
+                             const char *option,
+                             const struct options_data_key *from,
+                             struct error *error)
+{
+    return compare(secret, option, from, UNATTENDED, error);
+}
+
+static enum status prove_command(struct bytes secret,
+                                 const char *option,
+                                 const struct options_data_key *from,
+                                 struct error *error)
+{
+    (void)poll(NULL, 0, PROOF_PAUSE_MS);
+    enum status s = compare(secret, option, from, ATTENDED, error);
+    if (s == STATUS_CORRUPT) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "--%s-command prints another key each time; store the key first, and "
+                         "print nothing else",
+                         option);
+    }
+    return s == STATUS_OK ? s
+                          : error_wrap(error, s, "a new key is fetched twice, and the second time");
+}
+
+enum status key_file_prove(const struct key_file *k,
+                           const char *option,
+                           const struct options_data_key *from,
+                           struct error *error)
+{
+    struct stat st;
+    ensure(k->secret.size > 0);
+    if (from->command != NULL) {
+        return prove_command(k->secret, option, from, error);
+    }
+    /* A file that has no name, like a shell's here-document, ends with this process. */
+    bool may_last = k->is_stored || (stat(from->file, &st) == 0 && !S_ISREG(st.st_mode));
+    bool is_typed = !k->is_stored && may_last && S_ISCHR(st.st_mode);
+    if (is_typed) {
+        usage_warn("--%s-file %s: the key is new, so give it once more", option, from->file);
+    }
+    if (may_last &&
+        compare(k->secret, option, from, is_typed ? ATTENDED : UNATTENDED, error) == STATUS_OK) {
+        return STATUS_OK;
+    }
+    return error_set(error,
+                     STATUS_INVALID,
+                     "--%s-file %s does not give the same key twice, so nothing might open the "
+                     "data again; give a new key in a file that stays, or by --%s-command",
+                     option,
+                     from->file,
+                     option);
 }
 
 enum status key_file_read(struct key_file *k, const char *path, struct error *error)

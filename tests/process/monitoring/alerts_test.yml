@@ -271,6 +271,19 @@ tests:
         exp_samples:
           - {labels: '{job="dougong-bad",alertname="DougongAuditLogFailing"}', value: 1}
 
+  - name: DataKeyLost
+    interval: 1m
+    input_series:
+      - series: dougong_data_key_lost{job="dougong-good"}
+        values: 0x9 1x10 0x40
+      - series: dougong_data_key_lost{job="dougong-bad"}
+        values: 1x60
+    promql_expr_test:
+      - expr: count by (job, alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{job="dougong-bad",alertname="DougongDataKeyLost"}', value: 1}
+
   - name: CertificateExpiring
     interval: 1m
     input_series:

@@ -7,7 +7,7 @@ import zlib
 from pathlib import Path
 
 import helpers  # noqa: F401
-from lib import BINARY, Server, check, check_eq, long, run, temp_dir
+from lib import BINARY, Server, check, check_eq, long, run, temp_dir, wait_until
 from siblings import servers, start
 
 WATCHDOG_SECONDS = 280
@@ -36,6 +36,51 @@ def rekey(data: str, old: str, new: str) -> list[str]:
     return [BINARY, "rekey", "--data", data, "--data-key-file", old, "--new-key-file", new]
 
 
+def piped(argv: list[str]) -> list[str]:
+    return ["sh", "-c", 'echo new sesame | "$@"', "sh", *argv]
+
+
+def test_a_new_key_must_come_twice() -> None:
+    server = Server()
+    expect([*server.argv(), "--data-key-command", "date +sesame%s"], USAGE, "another key each time")
+    for more in [], ["--check"], ["--nodes", "2"], ["--join", f"127.0.0.1:{Server().port}"]:
+        argv = [*server.argv(), *more, "--data-key-file"]
+        expect([*argv, "/proc/sys/kernel/random/uuid"], USAGE, "the same key twice")
+        expect(piped([*argv, "/dev/stdin"]), USAGE, "the same key twice")
+    check_eq(files_of(server), {}, "the files")
+
+
+def wait_key_lost(server: Server, says: str) -> None:
+    with server.client() as client:
+        wait_until(lambda: says in str(client.call("DOUGONG", "DOCTOR")), SECONDS, says)
+        check(b"data_key_lost:1" in client.call("INFO", "persistence"), "INFO says so")
+
+
+def test_a_replaced_key_is_noticed() -> None:
+    key = key_file("open sesame")
+    server = Server(node_options=["--data-key-file", key]).start()
+    os.replace(key_file("new sesame"), key)
+    wait_key_lost(server, "another data key")
+
+
+@long("src/main/key_watch", "src/verbs/files/key_file")
+def test_a_command_is_watched_and_delays_no_stop() -> None:
+    script = Path(key_file("echo open sesame"))
+    server = Server(node_options=["--data-key-command", f". {script}"]).start()
+    script.write_text("exit 1")
+    wait_key_lost(server, "no longer fetch")
+
+    def is_lost() -> bool:
+        with server.client() as client:
+            return "data-key-lost" in str(client.call("DOUGONG", "DOCTOR"))
+
+    script.write_text("echo open sesame")
+    wait_until(lambda: not is_lost(), SECONDS, "the key is back")
+    script.write_text(f"rm {script}; tail -f --pid $PPID /dev/null")
+    wait_until(lambda: not is_lost() and not script.exists(), SECONDS, "the command hangs")
+    check_eq(server.stop(), 0, "exit status")
+
+
 def test_only_the_present_key_opens() -> None:
     old, new = key_file("open sesame\n"), key_file("new sesame\r\n")
     server = Server(node_options=["--data-key-file", old]).start()
@@ -47,7 +92,9 @@ def test_only_the_present_key_opens() -> None:
     expect(rekey(server.data, old, new)[:-2], USAGE, "--new-key-file")
     made_up = ["--new-key-command", "echo sesame of $$"]
     expect(rekey(server.data, old, new)[:-2] + made_up, USAGE, "another key each time")
+    expect(piped(rekey(server.data, old, "/dev/stdin")), USAGE, "the same key twice")
     expect(rekey(server.data, old, new), 0, "has the new key")
+    expect(piped([*server.argv()[:-1], "/dev/stdin", "--check"]), 0, "data-key-file")
 
     Path(server.data, "spool.1").touch()  # A start would remove it.
     before = files_of(server)
@@ -113,11 +160,11 @@ def test_a_command_that_hangs_is_given_up() -> None:
 @long("src/main/rekey", "src/main/siblings/", "src/cipher/")
 def test_siblings_share_one_command_and_one_rekey() -> None:
     old, new, calls = key_file("open sesame"), key_file("new sesame"), key_file("")
-    (server,) = start(servers([2], ["--data-key-command", f"echo >>{calls}; cat {old}"]))
+    (server,) = start(servers([2], ["--data-key-command", f"echo $PPID >>{calls}; cat {old}"]))
     server.wait_settled(2)
     check_eq(server.call("SET", "k", "v"), "OK", "SET")
     check_eq(server.stop(), 0, "exit status")
-    check_eq(Path(calls).read_text(), "\n", "runs of the command")
+    check_eq(Path(calls).read_text().split().count(str(server.process.pid)), 2, "runs at the start")
 
     # The siblings differ as after an interruption, and a rebuild has set something aside.
     expect(rekey(f"{server.data}/sibling.2", old, new), 0, "has the new key")
@@ -137,6 +184,9 @@ def test_siblings_share_one_command_and_one_rekey() -> None:
 if __name__ == "__main__":
     run(
         [
+            test_a_new_key_must_come_twice,
+            test_a_replaced_key_is_noticed,
+            test_a_command_is_watched_and_delays_no_stop,
             test_only_the_present_key_opens,
             test_a_plain_directory_takes_no_key,
             test_an_empty_variable_is_refused_and_a_command_hidden,

@@ -194,6 +194,7 @@ TEST(a_figure_is_a_finding_from_its_threshold_on)
         {0, HEALTH_CRL_END_MS, NOW_MS, NOW_MS - 1, "1 crl-outdated"},
         {0, HEALTH_HAS_UNLOADED_TLS, 0, 1, "1 tls-not-loaded"},
         {0, HEALTH_LEVEL, LEVEL_NEWEST, LEVEL_NEWEST + 1, "1 mixed-builds"},
+        {0, HEALTH_KEY_STATE, HEALTH_KEY_FITS, HEALTH_KEY_MISSING, "1 data-key-lost"},
         {0, HEALTH_IS_ENCRYPTED, 0, 1, "1 mixed-encryption"},
         {0, HEALTH_TRANSACTION_AGE_MS, 9999, 10000, "1 old-transaction"},
         {2, HEALTH_HOT_KEY_RATE, 299, 300, "1 hot-key"},

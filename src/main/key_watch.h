@@ -1,0 +1,13 @@
+/* The key watch finds out whether the next start would still get the directory's key (SEAL-7). */
+#ifndef MAIN_KEY_WATCH_H
+#define MAIN_KEY_WATCH_H
+
+#include "doctor/health.h"
+#include "main/configuration.h"
+
+/* Call it on the loop about once a second. It never waits for the file or the command. */
+void key_watch_tick(const struct configuration *c, struct env *env);
+/* Implements node_options.key_state. */
+enum health_key key_watch_state(bool wants_news);
+
+#endif
