@@ -120,21 +120,16 @@ enum status replay_fit_file(struct replay *r)
 static void announce_eviction(struct replay *r, const struct preflight_limits *l)
 {
     char line[KIB];
-    if (l->used_bytes > l->maxmemory) {
-        (void)snprintf(line,
-                       sizeof line,
-                       "the data is %" PRIu64 " bytes above maxmemory, so the cluster will %s",
-                       l->used_bytes - l->maxmemory,
-                       l->evicts ? "evict keys" : "refuse writes that add data");
-        r->options->restore.note(line);
-        r->has_announced_eviction = true;
-    }
-    if (l->evicts && l->disk_free_ample == 0) {
-        r->options->restore.note("the disks are short, so the cluster will evict keys");
-        r->has_announced_eviction = true;
-    }
+    (void)snprintf(line,
+                   sizeof line,
+                   "the data is %" PRIu64 " bytes above maxmemory, so the cluster will %s",
+                   l->used_bytes - l->maxmemory,
+                   l->evicts ? "evict keys" : "refuse writes that add data");
+    r->options->restore.note(line);
+    r->has_announced_eviction = true;
 }
 
+/* --accept-loss is about the source's last writes, and so is no consent to an eviction. */
 enum status replay_check_promotion(struct replay *r)
 {
     struct client_link *link = r->restore.link;
@@ -145,17 +140,17 @@ enum status replay_check_promotion(struct replay *r)
     if (s != STATUS_OK) {
         return s;
     }
-    if (!r->options->restore.accepts_loss && health_is_far_above_limit(l.used_bytes, l.maxmemory)) {
+    if (health_is_far_above_limit(l.used_bytes, l.maxmemory)) {
         preflight_check_maxmemory(&l, l.used_bytes, &all);
     }
-    if (!r->options->restore.accepts_loss && l.evicts && l.disk_free_ample == 0) {
+    if (l.evicts && l.disk_free_ample == 0) {
         error_join(
             &all,
             STATUS_NO_SPACE,
             "the standby's disks are so short that keys would be evicted; first make room, or "
             "send `CONFIG SET maxmemory-policy noeviction`");
     }
-    if (all.code == STATUS_OK && !r->has_announced_eviction) {
+    if (all.code == STATUS_OK && l.used_bytes > l.maxmemory && !r->has_announced_eviction) {
         announce_eviction(r, &l);
     }
     return preflight_conclude(link, &all);

@@ -136,7 +136,7 @@ def test_a_smaller_standby_passes_a_large_value_and_evicts_nothing_unsaid() -> N
         return "standby-over-limit" in str(small.call("DOUGONG", "DOCTOR"))
 
     wait_until(is_warned, SETTLE_SECONDS, "the doctor warns")
-    promote = "restore", source.folder, "--promote", "--keep-settings"
+    promote = "restore", source.folder, "--promote", "--keep-settings", "--accept-loss"
     check_says(small.verb(*promote, status=1), "would be evicted")
     check_says(small.call("SET", "k", 1), "READONLY")
     done(small, "CONFIG", "SET", "maxmemory", 99_000)
