@@ -9,9 +9,10 @@ from pathlib import Path
 from typing import Iterator
 
 import helpers  # noqa: F401
-from backups.test_replay import AT_ONCE, Source, new_node, standby, wait_reply
-from lib import check, check_eq, long, run, temp_dir, wait_until
+from backups.test_replay import AT_ONCE, Source, Tool, new_node, standby, wait_reply
+from lib import REDIS, Server, check, check_eq, long, run, temp_dir, wait_until
 from members import SETTLE_SECONDS, Member, Members, check_says
+from released import VERSION_0_3, binary_of
 from released_state import done
 from small_disk import MIB, Disk
 
@@ -165,6 +166,40 @@ def test_disks_are_checked_by_the_compressed_size() -> None:
             check_eq(node.call("GET", "kept"), b"1", f"the key after {words}")
         node.verb("restore", source.folder, "--until", fitting, "--flush")
         check(node.call("GET", 69) == b"x" * MIB, "the last value")
+
+
+@long(*SOURCES)
+def test_a_live_import_names_what_is_too_large() -> None:
+    redis, small = Server(REDIS).start(), new_node(4, SMALL)
+    follow = "import", "--follow", f"127.0.0.1:{redis.port}"
+    done(small, "SET", "kept", 1)
+    with redis.client() as client:
+        done(client, "CONFIG", "SET", "repl-diskless-sync-delay", 0)
+        done(client, "XADD", "events", "*", "a", LARGE[:MIB], "b", LARGE[:MIB], "c", "more")
+        done(client, "RPUSH", "tiny", *[1] * 300_000)
+        done(client, "SET", "fits", b"x" * (7 * MIB))
+        check_says(small.verb(*follow, "--flush", status=1), '"events"', "--skip")
+        check_eq(small.call("GET", "kept"), b"1", "the key")
+        with Tool(small.verb_words(*follow, "--flush", "--skip")) as tool:
+            tool.wait_said("and following")
+            done(client, "RPUSH", "jobs", LARGE)
+            tool.wait_said('"jobs"')
+            done(client, "SET", "huge", 4 * LARGE)
+            tool.wait_said('"huge"')
+            small.verb(*follow, "--switch", "--skip")
+    check_eq(sorted(small.call("KEYS", "*")), [b"fits", b"tiny"], "the keys")
+
+
+@long(*SOURCES)
+def test_a_cluster_of_0_3_is_checked_and_flushed() -> None:
+    cluster = Members(1, 2, SMALL)
+    node = cluster.nodes[0]
+    node.binary = binary_of(VERSION_0_3)
+    cluster.start()
+    done(node, "LOCK.ACQUIRE", "left", "me", "TTL", 600_000)
+    dump = dump_of(b"\1" + text(b"jobs") + b"\1" + text(LARGE), b"\0" + text(b"k") + text(b"v"))
+    check_says(node.verb("import", dump, "--flush", status=1), '"jobs"')
+    check_says(node.verb("import", dump, "--flush", "--skip"), "upgraded", "imported keys: 1")
 
 
 if __name__ == "__main__":

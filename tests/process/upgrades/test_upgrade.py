@@ -121,9 +121,9 @@ def test_encrypted_directory_with_a_history() -> None:
 @long("src/placement/", "src/cluster/", "tests/released/")
 def test_three_of_five_copies_have_all() -> None:
     cluster = open_cluster(unpack(VERSION_0_3, "five"))
-    del cluster.nodes[:2]
-    for node in cluster.nodes:
+    for node in cluster.nodes[2:]:
         with_zookeeper(node).spawn()
+    del cluster.nodes[:2]
     wait_leaders(cluster)
     check_holds(cluster.nodes[-1], VERSION_0_3, "five", "without two nodes")
 

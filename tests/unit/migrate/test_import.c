@@ -80,8 +80,12 @@ static const char *execute(void)
 static const char *answer(const struct bytes *args, size_t count)
 {
     if (w.tries_rights || (bytes_equal_text(args[0], "MULTI") && count == 1)) {
-        w.tries_rights = !bytes_equal_text(args[0], "DISCARD");
-    } else if (bytes_equal_text(args[0], "DOUGONG") && !bytes_equal_text(args[2], "STATE")) {
+        w.tries_rights =
+            !bytes_equal_text(args[0], "DISCARD") && !bytes_equal_text(args[0], "EXEC");
+        return "+OK\r\n";
+    }
+    if (bytes_equal_text(args[0], "DOUGONG") && !bytes_equal_text(args[2], "STATE") &&
+        !bytes_equal_text(args[2], "LIMITS")) {
         w.is_joined = true;
         w.is_open = bytes_equal_text(args[2], "END");
     } else if (bytes_equal_text(args[0], "EXISTS") && !w.is_joined) {
