@@ -218,7 +218,8 @@ void preflight_check_records(const struct preflight_limits *l,
         if (list.size < KEY_LIST_BYTES) {
             buf_append_text(&list, count > 0 ? ", " : "");
             buf_append_bytes(&list, buf_bytes(&key));
-        } else if (note != NULL) {
+        }
+        if (note != NULL) {
             buf_append_text(&key, " has an element that is too large");
             buf_append_u8(&key, '\0');
             note((const char *)key.data);

@@ -49,7 +49,7 @@ void preflight_check_disks(const struct preflight_limits *l, uint64_t bytes, str
 uint64_t preflight_record_bytes_max(uint64_t element_bytes);
 /*
  * Looks for records that the nodes lack the memory for, in a chain that has been checked, and
- * rewinds it. The objection names the first keys, and `note`, unless it is NULL, all the others.
+ * rewinds it. The objection names the first keys, and `note`, unless it is NULL, each one.
  */
 void preflight_check_records(const struct preflight_limits *l,
                              struct backup_chain *chain,

@@ -45,6 +45,14 @@ void check_standby_over_limit(const struct exam *e, struct finding *f)
             return;
         }
     }
+    exam_each(n, e) {
+        if (exam_figure(e, n, HEALTH_IS_STANDBY) != 0 &&
+            exam_figure(e, n, HEALTH_IS_DISK_SHORT) != 0) {
+            finding_add(f,
+                        n,
+                        "has so short a disk that keys may be evicted once the standby opens");
+        }
+    }
 }
 
 void check_limit_beyond_disk(const struct exam *e, struct finding *f)

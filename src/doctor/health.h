@@ -98,6 +98,7 @@ enum health_figure {
     HEALTH_IS_ENCRYPTED,
     HEALTH_DISK_CAPACITY_BYTES, /* how large the store may grow; 0 if that is unknown */
     HEALTH_KEY_STATE,           /* enum health_key */
+    HEALTH_IS_DISK_SHORT,       /* It is below two reserves, and the policy evicts (EVICT-13). */
     HEALTH_FIGURE_COUNT
 };
 

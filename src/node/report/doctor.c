@@ -66,6 +66,9 @@ static void note_machine(struct node *node, uint64_t *figures)
     figures[HEALTH_DISK_MISSING_BYTES] = node->disk.watch.missing;
     if (node->disk.watch.total > 0) {
         figures[HEALTH_DISK_CAPACITY_BYTES] = MAX(disk_measure_capacity(&node->disk), 1u);
+        figures[HEALTH_IS_DISK_SHORT] =
+            node->maxmemory.policy != EVICT_NOEVICTION &&
+            node->disk.watch.free < node->disk.watch.reserve * DISK_LIMIT_SHORT_PERCENT / 100;
     }
     figures[HEALTH_IS_ENCRYPTED] = node_data_key(node) != NULL;
     if (node->options.key_state != NULL) {

@@ -121,6 +121,13 @@ def test_rights_and_memory_are_checked_first() -> None:
     check_eq(small.call("LRANGE", "jobs", 0, -1), [b"first"], "the jobs")
 
 
+def wait_warned(node: Member) -> None:
+    def is_warned() -> bool:
+        return "standby-over-limit" in str(node.call("DOUGONG", "DOCTOR"))
+
+    wait_until(is_warned, SETTLE_SECONDS, "the doctor warns")
+
+
 def test_a_smaller_standby_passes_a_large_value_and_evicts_nothing_unsaid() -> None:
     source = Source(Members(1, 1))
     small = new_node(2, SMALL)
@@ -132,11 +139,7 @@ def test_a_smaller_standby_passes_a_large_value_and_evicts_nothing_unsaid() -> N
         source.do("RPOP jobs")
         wait_reply(small, "LLEN jobs", 100)
     source.cluster.kill_all()
-
-    def is_warned() -> bool:
-        return "standby-over-limit" in str(small.call("DOUGONG", "DOCTOR"))
-
-    wait_until(is_warned, SETTLE_SECONDS, "the doctor warns")
+    wait_warned(small)
     promote = "restore", source.folder, "--promote", "--keep-settings", "--accept-loss"
     check_says(small.verb(*promote, status=1), "would be evicted")
     check_says(small.call("SET", "k", 1), "READONLY")
@@ -166,6 +169,26 @@ def test_disks_are_checked_by_the_compressed_size() -> None:
             check_eq(node.call("GET", "kept"), b"1", f"the key after {words}")
         node.verb("restore", source.folder, "--until", fitting, "--flush")
         check(node.call("GET", 69) == b"x" * MIB, "the last value")
+
+
+@long(*SOURCES)
+def test_short_disks_keep_an_evicting_standby_closed() -> None:
+    source = Source(Members(1, 1))
+    source.do("CONFIG SET maxmemory-policy allkeys-lru", "SET kept 1")
+    with Disk(400) as disk:
+        cluster = Members(1, 1, ["--disk-reserve", "64mb", "--log-size", "8mb"])
+        node = cluster.nodes[0]
+        node.data = disk.data
+        done(cluster.start().nodes[0], "FLUSHALL")
+        with source.followed(), standby(node, source.folder):
+            wait_reply(node, "GET kept", b"1")
+        disk.grow(400 - disk.free_bytes() // MIB + 110)
+        wait_warned(node)
+        promote = "restore", "--promote", "--accept-loss"
+        check_says(node.verb(*promote, status=1), "disks are so short")
+        done(node, "CONFIG", "SET", "maxmemory-policy", "noeviction")
+        node.verb(*promote)
+        check_eq(node.call("GET", "kept"), b"1", "the key")
 
 
 @long(*SOURCES)
