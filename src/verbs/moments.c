@@ -31,10 +31,17 @@ enum status moments_review(struct backup_directory *d,
     if (review->has_lacked_key) {
         usage_warn("the files are encrypted, so without --key-file only their names are checked");
     }
+    if (s == STATUS_OK && review->moments + review->faults == 0) {
+        return error_set(error,
+                         STATUS_INCOMPLETE,
+                         "%s: it is a directory, but has no full backup of `dougong backup "
+                         "--follow`; name other backups one by one",
+                         d->name);
+    }
     if (s == STATUS_OK && review->moments == 0) {
         return error_set(error,
                          STATUS_INCOMPLETE,
-                         "%s has no full backup of `dougong backup --follow` that can be restored",
+                         "%s has no full backup that can be restored",
                          d->name);
     }
     if (s == STATUS_OK && review->faults > 0) {

@@ -91,6 +91,14 @@ static enum status restore(const struct options_restore *o,
     struct input_chain in = {.secret = secret,
                              .until = o->until,
                              .lost = o->fill_slots != NULL ? o->is_lost : NULL};
+    struct backup_file name;
+    /* A replay needs no temporary copy, and takes its token floor from the later files too. */
+    if (o->files.count == 1 && backup_file_parse_path(o->files.path[0], &name) && name.is_delta) {
+        return error_set(&link->error,
+                         STATUS_INVALID,
+                         "%s is a delta; name its directory instead, and give the delta to --until",
+                         o->files.path[0]);
+    }
     enum status s = input_chain_open(&in, o->files.path, o->files.count, &link->error);
     if (s == STATUS_OK && in.lost != NULL) {
         s = announce_filling(backup_chain_summary(in.chain), &link->error);

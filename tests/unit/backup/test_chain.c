@@ -193,6 +193,10 @@ TEST(a_filler_gives_the_keys_that_lost_slots_lack_or_have_stale)
     CHECK_EQ(backup_counts_keys(&backup_chain_summary(chain)->filled), 3);
     check_yields("123", "Unew 0f+1 Pf.0 Pf.1 0b=7 0c+2 Pc.0 Pc.1 0d=8 1a=9");
     check_refused("12", STATUS_INVALID, "--fill-slots");
+    /* The database B is that of the znodes. */
+    make(manifest_of(1, 0), "Bb=1 Bc=2");
+    make(manifest_of(3, 0), "Bf=7 Bb=8 Bd=9");
+    check_yields("13", "Bb=1 Bc=2");
     lost = NULL;
     clean_up();
 }
