@@ -171,7 +171,7 @@ static enum status run(struct job *j, struct error *error)
     output_close(j->output);
     progress_end();
     if (s == STATUS_OK && j->key.secret.size == 0) {
-        warn_if_plain(j, node_disks_ask(j->link.asker, 0));
+        warn_if_plain(j, node_disks_ask(j->link.asker, NULL));
     }
     return s;
 }
@@ -258,7 +258,7 @@ static bool wants_full(void *owner)
 static enum status step(struct job *j, struct backup_follower *f, struct backup_directory *d)
 {
     if (!j->knows_disks) {
-        struct node_disks disks = node_disks_ask(j->link.asker, directory_disk_bytes(d));
+        struct node_disks disks = node_disks_ask(j->link.asker, d);
         j->knows_disks = disks.is_known;
         warn_if_plain(j, disks);
         directory_keep_free(d, j->options.has_keep_free ? j->options.keep_free : disks.free_bytes);

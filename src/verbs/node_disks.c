@@ -30,15 +30,19 @@ static uint64_t reserve_on(const struct health *h, uint64_t disk_bytes)
     return is_same ? parts * h->figures[HEALTH_DISK_RESERVE_BYTES] : 0;
 }
 
-struct node_disks node_disks_ask(struct asker *a, uint64_t disk_bytes)
+struct node_disks node_disks_ask(struct asker *a, struct backup_directory *d)
 {
+    uint64_t disk_bytes = d != NULL ? directory_disk_bytes(d) : 0;
     struct link l;
     struct client_reply reply;
     struct checkup checkup = {0};
     uint64_t reserve = 0;
     link_init(&l, a, NULL);
     enum status s = l.port.connect(&l.port);
-    s = s == STATUS_OK ? client_call(&l.port, &reply, NULL, "HEALTH") : s;
+    s = s == STATUS_OK ? client_call(&l.port, &reply, NULL, "BACKUPHEALTH") : s;
+    if (client_last_error(&l.port, s) == CLIENT_UNKNOWN_SUBCOMMAND) {
+        s = client_call(&l.port, &reply, NULL, "HEALTH"); /* This is for 0.3.0 and earlier. */
+    }
     struct map *map = s == STATUS_OK ? checkup_read(reply.value.text, &checkup) : NULL;
     struct node_disks disks = {.is_known = s != STATUS_IO && s != STATUS_BUSY};
     for (uint32_t n = 1; map != NULL && n <= map->node_count; n++) {
@@ -48,7 +52,9 @@ struct node_disks node_disks_ask(struct asker *a, uint64_t disk_bytes)
             reserve = MAX(reserve, reserve_on(h, disk_bytes));
         }
     }
-    disks.free_bytes = free_bytes_for(disk_reserve(reserve, disk_bytes), disk_bytes);
+    if (d != NULL && (reserve > 0 || !directory_has_own_disk(d))) {
+        disks.free_bytes = free_bytes_for(disk_reserve(reserve, disk_bytes), disk_bytes);
+    }
     checkup_deinit(&checkup);
     map_destroy(map);
     link_deinit(&l);

@@ -2,6 +2,7 @@
 #ifndef VERBS_NODE_DISKS_H
 #define VERBS_NODE_DISKS_H
 
+#include "verbs/files/directory.h"
 #include "verbs/net/ask.h"
 
 struct node_disks {
@@ -10,7 +11,7 @@ struct node_disks {
     uint64_t free_bytes; /* Backups must leave this much to a node that shares their disk. */
 };
 
-/* Asks for the health reports, on a connection of its own. The backups' disk has the given size. */
-struct node_disks node_disks_ask(struct asker *a, uint64_t disk_bytes);
+/* Asks for the health reports, on a connection of its own. The directory may be NULL. */
+struct node_disks node_disks_ask(struct asker *a, struct backup_directory *d);
 
 #endif

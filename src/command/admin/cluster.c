@@ -38,11 +38,13 @@ static enum command_result map_swap_run(struct command_call *call);
     }
 
 /* The catalog gathers the health reports of all nodes for these. */
-#define DOUGONG_CHECKUP(name_, handler_, summary_)                                                 \
+#define DOUGONG_CHECKUP(name_, handler_, flags_, summary_)                                         \
     {                                                                                              \
         .name = (name_), SUBCOMMAND, .handler = (handler_), .arity = 2,                            \
         .preparation = PREPARE_HEALTH, .only_asks_nodes = true, .outage = OUTAGE_OBSERVES,         \
-        .flags = COMMAND_PREPARED | COMMAND_STALE_OK | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI,       \
+        .audit = AUDIT_NEVER,                                                                      \
+        .flags =                                                                                   \
+            COMMAND_PREPARED | COMMAND_STALE_OK | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI | (flags_), \
         .complexity = "O(N) where N is the number of groups", .summary = (summary_),               \
     }
 
@@ -103,6 +105,7 @@ static const char *const help_lines[] = {
     "    Plan to give half of the group, or of the largest one, to a new group.",
     "BACKUP BEGIN|PROBE|END|DONE <id>",
     "BACKUP FOLLOW|DELTA <interval-ms>",
+    "BACKUPHEALTH",
     "CUT <id>",
     "PARTIALCUT <id> <lost-groups>",
     "PULL <request>",
@@ -145,8 +148,9 @@ static const struct command dougong_subcommands[] = {
                 "Tells who this node is, and whether the cluster is healthy"),
     DOUGONG_CHECKUP("doctor",
                     doctor_run,
+                    0,
                     "Tells what is wrong with the cluster, and what mends it"),
-    DOUGONG_CHECKUP("health", health_run, "Returns the map and the health reports of all nodes"),
+    DOUGONG_CHECKUP("health", health_run, 0, "Returns the map and the health reports of all nodes"),
     DOUGONG_ROW("nodes",
                 COMMAND_CLUSTER_NODES,
                 "O(N) where N is the number of groups",
@@ -296,6 +300,11 @@ static const struct command dougong_subcommands[] = {
                   2,
                   "[group:int]",
                   "Plans to give half of a group to a new one"),
+    /* A user for backups has only @admin, which a user for monitoring must not need. */
+    DOUGONG_CHECKUP("backuphealth",
+                    health_run,
+                    COMMAND_ADMIN,
+                    "Returns the health reports to a user for backups"),
     DOUGONG_BACKUP("backup",
                    PREPARE_BACKUP,
                    AUDIT_ALWAYS,

@@ -297,6 +297,15 @@ uint64_t directory_disk_bytes(struct backup_directory *d)
     return fstatvfs(directory_of(d)->fd, &disk) == 0 ? (uint64_t)disk.f_blocks * disk.f_frsize : 0;
 }
 
+bool directory_has_own_disk(struct backup_directory *d)
+{
+    struct stat own;
+    struct stat parent;
+    int fd = directory_of(d)->fd;
+    return fstat(fd, &own) == 0 && fstatat(fd, "..", &parent, 0) == 0 &&
+           own.st_dev != parent.st_dev;
+}
+
 void directory_keep_free(struct backup_directory *d, uint64_t bytes)
 {
     directory_of(d)->free_bytes_min = bytes;

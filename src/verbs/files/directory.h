@@ -19,6 +19,8 @@ MUST_CHECK enum status directory_open(const char *path,
                                       struct error *error);
 /* Returns the size of its file system, or 0 if that tells none. */
 uint64_t directory_disk_bytes(struct backup_directory *d);
+/* Returns true if it is the top of a file system, which is then likely to be for backups alone. */
+bool directory_has_own_disk(struct backup_directory *d);
 /* From now on, a write that would leave less free space gets NO_SPACE. */
 void directory_keep_free(struct backup_directory *d, uint64_t bytes);
 /* The directory may be NULL. Its sinks and sources must have ended. */

@@ -185,6 +185,7 @@ def test_a_rescue() -> None:
     wanted = dump_of(base)
     words = ["rescue", "--data", source.node.data, mount.path / "file", "--accept-loss"]
     mount.walk_file(lambda file: dump_of(file) == wanted, BINARY, *words)
+    check(dump_of(mount.path / "file", source.folder) == wanted, "beside the deltas it differs")
 
 
 @long(*SOURCES, "src/cluster/identity/")
@@ -194,7 +195,9 @@ def test_rekey_and_rebuild() -> None:
         key.write_text(random.randbytes(32).hex())
     node = Members(3, 1, ["--data-key-file", str(old), "--disk-reserve", "1mb"]).start().nodes[0]
     check_says(node.verb("backup", old.with_name("plain")), "not encrypted")
-    check_says(node.verb("backup", "--follow", temp_dir(), status=1), "not encrypted")
+    node.call("ACL", "SETUSER", "saver", "on", ">secret", "+@admin")
+    login = "--user", "saver", "--pass", "secret"
+    check_says(node.verb("backup", "--follow", temp_dir(), *login, status=1), "not encrypted")
     node.stop()
     shutil.copytree(node.data, mount.start, dirs_exist_ok=True)
     old_identity = (mount.start / "node").read_bytes()

@@ -10,7 +10,7 @@
 #define REPLY_BYTES_MAX 4096u
 
 #define HELP                                                                                       \
-    "*62\r\n"                                                                                      \
+    "*63\r\n"                                                                                      \
     "+DOUGONG <subcommand> [<arg> [value] [opt] ...]. Subcommands are:\r\n"                        \
     "+STATUS\r\n"                                                                                  \
     "+    Return who this node is, and whether the cluster is healthy.\r\n"                        \
@@ -50,6 +50,7 @@
     "+    Plan to give half of the group, or of the largest one, to a new group.\r\n"              \
     "+BACKUP BEGIN|PROBE|END|DONE <id>\r\n"                                                        \
     "+BACKUP FOLLOW|DELTA <interval-ms>\r\n"                                                       \
+    "+BACKUPHEALTH\r\n"                                                                            \
     "+CUT <id>\r\n"                                                                                \
     "+PARTIALCUT <id> <lost-groups>\r\n"                                                           \
     "+PULL <request>\r\n"                                                                          \
