@@ -3,6 +3,9 @@ sim_main_sources = files(
     'main.c',
 )
 sim_machine_sources = files(
+    'clients/switchover/operator.c',
+    'clients/switchover/sites.c',
+    'clients/switchover/users.c',
     'machine/cpu.c',
     'machine/disk.c',
     'machine/disk_image.c',
@@ -184,6 +187,7 @@ sim_lib = static_library(
         'plans/streams.c',
         'plans/subscribers.c',
         'plans/subscribers_stories.c',
+    'plans/switchover.c',
         'plans/users.c',
         'plans/volumes.c',
         'plans/weights.c',

@@ -298,7 +298,7 @@ static void boot(struct run *r)
     }
 }
 
-static void form(struct run *r)
+void run_form(struct run *r)
 {
     boot(r);
     if (r->plan.is_hard_start) {
@@ -452,7 +452,7 @@ static void split_at_last(struct run *r)
     expect(r, is_splitter_idle, ANSWER_PATIENCE_US, "DOUGONG SPLIT is not answered");
 }
 
-static void end_faults(struct run *r)
+void run_end_faults(struct run *r)
 {
     steps_stop(&r->steps);
     splitter_stop(&r->splitter);
@@ -468,7 +468,7 @@ static void heal(struct run *r)
     expect(r, are_rounds_over, ROUND_PATIENCE_US, "a round of deaths did not end");
     waiters_heal(&r->waiters);
     r->znodes.options.has_elections = false;
-    end_faults(r);
+    run_end_faults(r);
     workload_expect_answers(&r->workload);
     workload_expect_space(&r->workload, SPACE_PATIENCE_US);
     run_for(r, world_paced(&r->world, CALM_US));
@@ -735,7 +735,7 @@ void run_await_backups(struct run *r)
 
 void run_phases(struct run *r)
 {
-    form(r);
+    run_form(r);
     clients_start(r);
     if (plan_has_outages(&r->plan)) {
         run_hosts(r);
@@ -771,9 +771,18 @@ void run_phases(struct run *r)
     }
 }
 
+void run_compare_at_rest(struct run *r)
+{
+    expect(r, is_admin_done, REPAIR_PATIENCE_US, "the changes of members do not come to an end");
+    scrub(r);
+    expect(r, is_placed, REPAIR_PATIENCE_US, "the replicas do not become as the map wishes");
+    run_for(r, world_paced(&r->world, CALM_US)); /* Dropped replicas leave the stores. */
+    compare(r, false);
+}
+
 void run_restore_phases(struct run *r, struct run *old)
 {
-    form(r);
+    run_form(r);
     if (r->plan.admin.is_on) {
         change_members(r);
     }
@@ -781,13 +790,9 @@ void run_restore_phases(struct run *r, struct run *old)
     faults_start(&r->faults);
     run_start_restore(r, old);
     (void)run_until_true(r, are_backups_idle, r->plan.faults_us);
-    end_faults(r);
+    run_end_faults(r);
     expect(r, are_backups_idle, OPERATIONS_PATIENCE_US, "no restore succeeds after healing");
-    expect(r, is_admin_done, REPAIR_PATIENCE_US, "the changes of members do not come to an end");
-    scrub(r);
-    expect(r, is_placed, REPAIR_PATIENCE_US, "the replicas do not become as the map wishes");
-    run_for(r, world_paced(&r->world, CALM_US)); /* Dropped replicas leave the stores. */
-    compare(r, false);
+    run_compare_at_rest(r);
     restart_all(r);
     compare(r, true);
     run_finish_restore(r);

@@ -80,6 +80,10 @@ struct run {
 void run_phases(struct run *r);
 /* Does the same for a new cluster, whose only work is to take in the old one's backups. */
 void run_restore_phases(struct run *r, struct run *old);
+/* These are phases of that: up to the first leaders, and from the faults to equal replicas. */
+void run_form(struct run *r);
+void run_end_faults(struct run *r);
+void run_compare_at_rest(struct run *r);
 /* These drive the tools of the plans `backups` and `deltas` (plans/backups.c). */
 void run_start_backups(struct run *r);
 void run_finish_backups(struct run *r);
@@ -118,6 +122,8 @@ void run_volumes(struct run *r);
 void run_recovery(struct run *r);
 /* Does the same in the plan `sealed` (plans/sealed.c). */
 void run_sealed(struct run *r);
+/* Does the same for the two clusters of the plan `switchover` (plans/switchover.c). */
+void run_switchover(struct run *source, struct run *standby);
 /* Turns the usual checkers off, for a plan that has its own. */
 void run_take_over(struct run *r, void *owner, void (*turned)(void *owner, struct sim_env *e));
 /* Tries the limit of a healed cluster, and lifts it in the end (plans/evictions_story.c). */

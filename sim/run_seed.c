@@ -581,7 +581,7 @@ bool run_lacks_goal(const struct run *r)
 }
 
 /* The new cluster has a world of its own, with another seed, or it would draw the same ids. */
-static void restore(struct run *old, struct run_result *result)
+static struct run *create_second(struct run *old)
 {
     struct run *r = mem_alloc_zero(sizeof *r);
     r->report = old->report;
@@ -590,6 +590,23 @@ static void restore(struct run *old, struct run_result *result)
     r->world.round_trip_us = old->world.round_trip_us;
     r->prng = world_prng(&r->world, PURPOSE_OPTIONS);
     r->goal = old->goal;
+    return r;
+}
+
+static void switch_over(struct run *source)
+{
+    struct run *r = create_second(source);
+    draw_plan(r, PLAN_SWITCHOVER);
+    run_init(r);
+    run_switchover(source, r);
+    world_trace(&source->world, "the trace of the other cluster is %" PRIx64, r->world.trace_hash);
+    run_deinit(r);
+    mem_free(r);
+}
+
+static void restore(struct run *old, struct run_result *result)
+{
+    struct run *r = create_second(old);
     do {
         plan_init_restore(&r->plan, &old->plan, old->world.now_us, &r->prng);
     } while (!goal_fits_restore(r->goal, &r->plan));
@@ -640,6 +657,8 @@ void run_seed(uint64_t seed,
         run_recovery(&r);
     } else if (r.plan.kind == PLAN_SEALED) {
         run_sealed(&r);
+    } else if (r.plan.kind == PLAN_SWITCHOVER) {
+        switch_over(&r);
     } else {
         run_phases(&r);
     }

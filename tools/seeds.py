@@ -351,6 +351,13 @@ PLANS = [
     ),
     Plan("volumes", first(100, 2000), sample=2, sources=["src/cluster/identity/"]),
     Plan(
+        "switchover",
+        first(60),
+        sample=1,
+        checked=1,
+        sources=["src/backup/", "src/shard/loading/", "sim/clients/switchover/"],
+    ),
+    Plan(
         "sealed",
         first(200),
         sample=3,

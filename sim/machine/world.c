@@ -120,7 +120,7 @@ void world_cancel(struct world *w, const void *owner)
     }
 }
 
-bool world_step(struct world *w, uint64_t until_us)
+static bool step_alone(struct world *w, uint64_t until_us)
 {
     if (w->heap_count == 0 || w->heap[0].at_us > until_us) {
         w->now_us = MAX(w->now_us, until_us);
@@ -132,6 +132,20 @@ bool world_step(struct world *w, uint64_t until_us)
     w->events++;
     event.fire(event.owner, event.item, event.tag);
     return true;
+}
+
+static uint64_t next_event_us(const struct world *w)
+{
+    return w->heap_count > 0 ? w->heap[0].at_us : UINT64_MAX;
+}
+
+bool world_step(struct world *w, uint64_t until_us)
+{
+    if (w->partner != NULL) {
+        w = next_event_us(w->partner) < next_event_us(w) ? w->partner : w;
+        w->partner->now_us = MAX(w->now_us, MIN(next_event_us(w), until_us));
+    }
+    return step_alone(w, until_us);
 }
 
 /* ---- trace and verdict ----------------------------------------------------------------------- */
@@ -234,7 +248,7 @@ void world_fail(struct world *w, const char *format, ...)
     (void)vsnprintf(text, sizeof text, format, args);
     va_end(args);
     world_trace(w, "FAIL %s", text);
-    if (!w->is_failed) {
+    for (; w != NULL && !w->is_failed; w = w->partner) {
         w->is_failed = true;
         memcpy(w->failure, text, sizeof text);
     }

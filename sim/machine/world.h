@@ -91,6 +91,7 @@ struct world {
     uint64_t time_right_us;  /* Commands that are sent from then on must meet the true time. */
     uint64_t spent_us;       /* when a disk last had no room even for deletions; 0 if never */
     uint64_t round_trip_us;  /* No link of the layout is longer at any time. */
+    struct world *partner;   /* If two name each other, they share their time and their failure. */
     /* private */
     struct world_event *heap;
     size_t heap_count;

@@ -73,9 +73,10 @@ void plan_pick_backups(struct plan *plan, struct prng *p)
     pick_clients(plan, p);
 }
 
-/* A node on its own has no links to lose. */
-static void keep_faults_of_machine(struct faults_options *o)
+void plan_keep_faults_of_machine(struct plan *plan)
 {
+    struct faults_options *o = &plan->faults;
+    plan->is_hard_start = true;
     memset(o->weight, 0, sizeof o->weight);
     o->weight[SIM_FAULT_KILL] = o->weight[SIM_FAULT_POWER_LOSS] = o->weight[SIM_FAULT_BREAK] = 1;
 }
@@ -104,8 +105,7 @@ void plan_init_restore(struct plan *plan, const struct plan *old, uint64_t old_u
         plan->faults.gap_us_max = old->faults.gap_us_max;
     }
     if (plan->nodes == 1) {
-        plan->is_hard_start = true;
-        keep_faults_of_machine(&plan->faults);
+        plan_keep_faults_of_machine(plan);
         return;
     }
     if (prng_chance(p, 500)) {

@@ -47,7 +47,7 @@ static enum layout_kind pick_kind(const struct plan *plan, struct prng *p, enum 
 {
     bool is_loopback = prng_chance(p, LOOPBACK_PER_MILLE);
     enum layout_kind distant = (enum layout_kind)prng_between(p, LAYOUT_ZONES, LAYOUT_UNEVEN);
-    bool has_own_routes = plan->kind == PLAN_ZONES;
+    bool has_own_routes = plan->kind == PLAN_ZONES || plan->kind == PLAN_SWITCHOVER;
     if (plan->nodes == 1 || has_own_routes || wanted == LAYOUT_LOOPBACK ||
         (wanted == LAYOUT_ANY && is_loopback)) {
         return LAYOUT_LOOPBACK;

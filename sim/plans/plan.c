@@ -43,14 +43,14 @@
 const char *plan_name(enum plan_kind kind)
 {
     static const char *const names[PLAN_KIND_COUNT] = {
-        "sole",     "calm",     "failover",  "leaders", "mixed",   "network",     "pauses",
-        "crashes",  "wipe",     "snapshots", "garbage", "full",    "rot",         "expiry",
-        "deals",    "gateways", "waiters",   "locks",   "users",   "subscribers", "large",
-        "combined", "spans",    "orders",    "stale",   "mixes",   "copies",      "streams",
-        "backups",  "deltas",   "evictions", "znodes",  "changes", "clocks",      "members",
-        "rejoins",  "heirs",    "learners",  "spread",  "leases",  "restarts",    "joins",
-        "volumes",  "cuts",     "zones",     "hosts",   "five",    "recovery",    "backlog",
-        "sealed",   "splits",
+        "sole",     "calm",       "failover",  "leaders", "mixed",   "network",     "pauses",
+        "crashes",  "wipe",       "snapshots", "garbage", "full",    "rot",         "expiry",
+        "deals",    "gateways",   "waiters",   "locks",   "users",   "subscribers", "large",
+        "combined", "spans",      "orders",    "stale",   "mixes",   "copies",      "streams",
+        "backups",  "deltas",     "evictions", "znodes",  "changes", "clocks",      "members",
+        "rejoins",  "heirs",      "learners",  "spread",  "leases",  "restarts",    "joins",
+        "volumes",  "cuts",       "zones",     "hosts",   "five",    "recovery",    "backlog",
+        "sealed",   "switchover", "splits",
     };
     ensure(kind < PLAN_KIND_COUNT);
     return names[kind];
@@ -432,6 +432,7 @@ static void pick_short(struct plan *plan, uint64_t seed, struct prng *p)
         [PLAN_RECOVERY] = plan_pick_recovery,
         [PLAN_VOLUMES] = plan_pick_volumes,
         [PLAN_SEALED] = plan_pick_sealed,
+        [PLAN_SWITCHOVER] = plan_pick_switchover,
     };
     if (without_seed[plan->kind] != NULL) {
         without_seed[plan->kind](plan, p);

@@ -78,19 +78,20 @@ enum plan_kind {
     PLAN_REJOINS,     /* This and the next two are the scenarios of members_stories.h. */
     PLAN_HEIRS,
     PLAN_LEARNERS,
-    PLAN_SPREAD,   /* three nodes with many groups become six and then four */
-    PLAN_LEASES,   /* the stories of leases_stories.c */
-    PLAN_RESTARTS, /* measures the pauses of a rolling restart */
-    PLAN_JOINS,    /* a node joins under heavy writes */
-    PLAN_VOLUMES,  /* nodes with --auto-join lose their volumes, and get some back */
-    PLAN_CUTS,     /* cuts follow each other while parts of the cluster hang */
-    PLAN_ZONES,    /* some nodes are far, preferred or non-voting, and leaders must follow */
-    PLAN_HOSTS,    /* whole hosts and zones fail, and writes must resume */
-    PLAN_FIVE,     /* the same for any two nodes, with five copies */
-    PLAN_RECOVERY, /* groups lose their majority for good, and an operator recovers them */
-    PLAN_BACKLOG,  /* sessions and leases beside an overloaded group */
-    PLAN_SEALED,   /* encrypted nodes meet torn writes, wrong keys, `rekey` and forgeries */
-    PLAN_SPLITS,   /* stands for another kind, with splits */
+    PLAN_SPREAD,     /* three nodes with many groups become six and then four */
+    PLAN_LEASES,     /* the stories of leases_stories.c */
+    PLAN_RESTARTS,   /* measures the pauses of a rolling restart */
+    PLAN_JOINS,      /* a node joins under heavy writes */
+    PLAN_VOLUMES,    /* nodes with --auto-join lose their volumes, and get some back */
+    PLAN_CUTS,       /* cuts follow each other while parts of the cluster hang */
+    PLAN_ZONES,      /* some nodes are far, preferred or non-voting, and leaders must follow */
+    PLAN_HOSTS,      /* whole hosts and zones fail, and writes must resume */
+    PLAN_FIVE,       /* the same for any two nodes, with five copies */
+    PLAN_RECOVERY,   /* groups lose their majority for good, and an operator recovers them */
+    PLAN_BACKLOG,    /* sessions and leases beside an overloaded group */
+    PLAN_SEALED,     /* encrypted nodes meet torn writes, wrong keys, `rekey` and forgeries */
+    PLAN_SWITCHOVER, /* two clusters change roles again and again */
+    PLAN_SPLITS,     /* stands for another kind, with splits */
     PLAN_KIND_COUNT,
 };
 
@@ -225,6 +226,8 @@ void plan_pick_recovery(struct plan *plan, struct prng *p);
 void plan_pick_volumes(struct plan *plan, struct prng *p);
 /* Turns a plan into PLAN_SEALED (sealed.c). */
 void plan_pick_sealed(struct plan *plan, struct prng *p);
+/* Turns a plan into PLAN_SWITCHOVER (switchover.c). */
+void plan_pick_switchover(struct plan *plan, struct prng *p);
 /* Turns a plan into PLAN_ZONES (zones.c). */
 void plan_pick_zones(struct plan *plan, uint64_t seed, struct prng *p);
 /* Turns a plan into PLAN_BACKLOG (backlog.c). */
@@ -239,6 +242,8 @@ void plan_give_cache(struct plan *plan);
 void plan_give_znodes(struct plan *plan, struct prng *p);
 /* Makes the nodes' other work cheap, for plans that carry all data many times (backups.c). */
 void plan_pick_cheap_nodes(struct plan *plan, struct prng *p);
+/* Suits a plan to a node on its own, which has no links to lose (backups.c). */
+void plan_keep_faults_of_machine(struct plan *plan);
 /* Adds a cache to the other plans of some seeds. It draws no number. */
 void plan_add_cache(struct plan *plan, uint64_t seed);
 /* Makes the plan of the cluster that takes over from one that has run for old_us. */

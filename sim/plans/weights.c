@@ -299,6 +299,7 @@ static const struct weight_list {
     [PLAN_STREAMS] = {LIST(at_waiters), LIST(at_clocks)},
     [PLAN_BACKUPS] = {LIST(at_deals)},
     [PLAN_DELTAS] = {LIST(at_deals)},
+    [PLAN_SWITCHOVER] = {LIST(at_deals)},
     [PLAN_EVICTIONS] = {LIST(at_deals)},
     [PLAN_ZNODES] = {LIST(at_locks), LIST(at_network)},
     [PLAN_CHANGES] = {LIST(at_deals), LIST(at_followers), LIST(at_members)},

@@ -3,6 +3,7 @@
 #include <ctype.h>
 
 #include "base/assert.h"
+#include "base/codec.h"
 #include "base/crc.h"
 #include "base/fiber.h"
 #include "protocol/resp_reply.h"
@@ -37,7 +38,7 @@ static void fire_wake(void *owner, void *item, uint64_t wait)
 {
     struct tool *t = owner;
     (void)item;
-    if (wait != t->wait) {
+    if (wait != t->wait || tool_is_idle(t)) {
         return;
     }
     t->wait++;
@@ -50,7 +51,7 @@ static void fire_wake(void *owner, void *item, uint64_t wait)
 
 static void wake_in(struct tool *t, uint64_t us)
 {
-    world_schedule(t->world, us, fire_wake, t, NULL, t->wait);
+    world_schedule(t->world, us, fire_wake, t->process, NULL, t->process->wait);
 }
 
 /* Waits for news of the connection. Returns false instead if the time has come. */
@@ -60,7 +61,7 @@ static bool wait_until(struct tool *t, uint64_t until_us)
         return false;
     }
     wake_in(t, until_us - t->world->now_us);
-    return fiber_pause(t->fiber);
+    return fiber_pause(t->process->fiber);
 }
 
 void tool_sleep(struct tool *t, uint64_t us)
@@ -125,6 +126,7 @@ void tool_hang_up(struct tool *t)
     t->conn = NULL;
     t->is_connected = false;
     t->lent = t->input.size;
+    buf_clear(&t->due_us, SIZE_MAX);
 }
 
 void tool_turn_to(struct tool *t, unsigned node)
@@ -276,7 +278,7 @@ bool tool_end_process(struct tool *t)
 
 void tool_kill(struct tool *t)
 {
-    t->is_killed = true;
+    t->process->is_killed = true;
     t->calls_until_kill = 0;
 }
 
@@ -303,7 +305,7 @@ static void count_call(struct tool *t)
         tool_strike(t);
     }
     if (t->calls_until_kill > 0 && --t->calls_until_kill == 0) {
-        t->is_killed = t->faults->is_on;
+        t->process->is_killed |= t->faults->is_on;
     }
 }
 
@@ -330,6 +332,7 @@ static enum status link_send(struct client_link *l, const struct bytes *args, si
     }
     count_call(t);
     enum status status = put(t, buf_bytes(&command));
+    buf_append_u64(&t->due_us, t->world->now_us + t->round_trip_us);
     if (status == STATUS_OK && t->sent != NULL) {
         t->sent(t, args, arg_count);
     }
@@ -341,6 +344,11 @@ static enum status link_receive(struct client_link *l, struct bytes *out_reply)
 {
     struct tool *t = tool_of(l);
     count_call(t);
+    if (t->due_us.size > 0) {
+        uint64_t due_us = get_u64_le(t->due_us.data);
+        buf_drop_front(&t->due_us, sizeof due_us);
+        tool_sleep(t, MAX(due_us, t->world->now_us) - t->world->now_us);
+    }
     enum status status = take(t, 1, out_reply);
     if (status == STATUS_OK && t->received != NULL) {
         t->received(t, *out_reply);
@@ -385,6 +393,8 @@ void tool_init(struct tool *t, const char *name, struct faults *faults, const st
     };
     t->prng = world_prng(t->world, crc32c(0, name, strlen(name)));
     t->node = (unsigned)prng_below(&t->prng, faults->network->machine_count);
+    t->process = t;
+    buf_init(&t->due_us, SIZE_MAX / 2);
     buf_init(&t->input, SIZE_MAX / 2);
 }
 
@@ -393,6 +403,7 @@ void tool_deinit(struct tool *t)
     t->is_destroyed = true;
     fiber_destroy(t->fiber);
     buf_deinit(&t->input);
+    buf_deinit(&t->due_us);
 }
 
 void tool_start(struct tool *t, void (*run)(void *ctx), void *ctx)

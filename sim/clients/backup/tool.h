@@ -16,6 +16,9 @@ struct tool {
     /* These may be NULL. They are told of the commands and the replies that pass the link. */
     void (*sent)(struct tool *t, const struct bytes *args, size_t arg_count);
     void (*received)(struct tool *t, struct bytes reply);
+    uint64_t round_trip_us; /* No reply passes the link sooner after its command. */
+    /* A second link of a tool names that one here, and shares its fiber and its death. */
+    struct tool *process;
     /* private */
     const char *name;
     struct faults *faults;
@@ -23,6 +26,7 @@ struct tool {
     struct fiber *fiber;
     struct sim_conn *conn;
     struct buf input;
+    struct buf due_us;         /* for each reply that the link owes */
     size_t lent;               /* So many bytes of the input have been handed out. */
     uint64_t wait;             /* counts the waits, to invalidate older wake-ups */
     uint64_t calls_until_kill; /* 0 if none is planned, like the next */
@@ -45,11 +49,11 @@ static inline bool tool_is_idle(const struct tool *t)
 /* The rest is for that function, which must return soon once this is true. */
 static inline bool tool_must_end(const struct tool *t)
 {
-    return t->is_destroyed || t->world->is_failed;
+    return t->process->is_destroyed || t->world->is_failed;
 }
 static inline bool tool_is_dead(const struct tool *t)
 {
-    return t->is_killed || tool_must_end(t);
+    return t->process->is_killed || tool_must_end(t);
 }
 void tool_fill_randomly(struct tool *t, uint8_t *out_bytes, size_t size);
 /* Sleeps until all nodes run that should. */
