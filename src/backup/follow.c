@@ -202,7 +202,8 @@ static void cut_destroy(struct backup_follower *f, struct take *t, enum status s
 /* A cluster that has taken the place of the old one, as after an undo, must miss its deltas. */
 static enum status refuse_other_cluster(struct backup_follower *f, struct take *t)
 {
-    if (f->has_cut && take_note(t, "DELTA", f->options.every_ms) != STATUS_OK) {
+    if (f->has_cut &&
+        take_note(t, take_expecting_word(t->manifest.level), f->options.every_ms) != STATUS_OK) {
         warn(f, "the new cluster's doctor may not miss its deltas", f->link->error);
     }
     return error_set(&f->link->error,

@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "backup/replay_internal.h"
+#include "backup/take.h"
 #include "backup/timestamp.h"
 #include "base/mem.h"
 
@@ -212,8 +213,12 @@ enum status replay_expect_deltas(struct replay *r)
 {
     struct client_link *link = r->restore.link;
     struct client_reply reply;
-    enum status s =
-        client_call(link, &reply, NULL, "BACKUP DELTA %" PRIu32, interval_of(&r->at.moment));
+    enum status s = client_call(link,
+                                &reply,
+                                NULL,
+                                "BACKUP %s %" PRIu32,
+                                take_expecting_word(r->restore.survey.level),
+                                interval_of(&r->at.moment));
     return client_last_error(link, s) == CLIENT_NO_PERMISSION ? STATUS_OK : s;
 }
 

@@ -35,18 +35,19 @@ struct replay {
     bool has_floor;  /* It has that of the promotion. */
     bool has_followed;
     bool has_announced_eviction;
-    bool differs;                       /* The cluster has other numbers of keys than its moment. */
-    struct bookmark at;                 /* by the last survey */
-    struct timeline_file file;          /* that a standby is taking, or a merged one */
-    struct moment file_base;            /* The cluster was here when that was chosen. */
-    uint64_t staged_bytes;              /* by another tool, at the last look */
-    uint64_t rival_progress;            /* of the tool that this one waits for, likewise */
-    uint64_t rival_ms;                  /* when that last changed */
-    uint64_t idle_ms;                   /* Since then the directory has had nothing later; or 0. */
-    uint64_t promotion_ms;              /* when a promotion began, by the clock of the standby */
-    uint64_t leap_ms;                   /* From then on a full backup may bridge a gap. */
-    uint64_t search_ms;                 /* So long has this call read the directory in vain. */
-    uint64_t scripts_decided;           /* The feed knows the scripts as of this attempt. */
+    bool differs;              /* The cluster has other numbers of keys than its moment. */
+    struct bookmark at;        /* by the last survey */
+    struct timeline_file file; /* that a standby is taking, or a merged one */
+    struct moment file_base;   /* The cluster was here when that was chosen. */
+    uint64_t staged_bytes;     /* by another tool, at the last look */
+    uint64_t rival_progress;   /* of the tool that this one waits for, likewise */
+    uint64_t rival_ms;         /* when that last changed */
+    uint64_t idle_ms;          /* Since then the directory has had nothing later; or 0. */
+    uint64_t promotion_ms;     /* when a promotion began, by the clock of the standby */
+    uint64_t reported_ms;      /* the last timeline.refused_ms that the cluster has been told */
+    uint64_t leap_ms;          /* From then on a full backup may bridge a gap. */
+    uint64_t search_ms;        /* So long has this call read the directory in vain. */
+    uint64_t scripts_decided;  /* The feed knows the scripts as of this attempt. */
     struct backup_settings_text stored; /* by this process */
 };
 

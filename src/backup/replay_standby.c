@@ -1,4 +1,5 @@
 /* The steps of a replay that keeps a standby. */
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "backup/replay_internal.h"
@@ -172,6 +173,22 @@ static void leave_load(struct replay *r)
     r->idle_ms = r->rival_progress = 0;
 }
 
+/* The doctor shows this at once, and the standby's age only after minutes. */
+static enum status report_loss(struct replay *r)
+{
+    struct client_reply reply;
+    uint64_t time_ms = r->timeline.refused_ms;
+    if (time_ms == r->reported_ms) {
+        return STATUS_OK;
+    }
+    enum status s = client_call(r->restore.link, &reply, NULL, "BACKUP LOSS %" PRIu64, time_ms);
+    if (s != STATUS_OK && s != STATUS_INVALID) {
+        return s;
+    }
+    r->reported_ms = time_ms; /* A refusal, as for lack of rights, would only come again. */
+    return STATUS_OK;
+}
+
 static enum status step_behind_source(struct restore *restore)
 {
     struct replay *r = replay_of(restore);
@@ -201,7 +218,8 @@ static enum status step_behind_source(struct restore *restore)
     } else if (r->at.moment.sequence != 0) {
         restore->number = order->number;
     }
-    s = replay_advance(r);
+    s = report_loss(r);
+    s = s == STATUS_OK ? replay_advance(r) : s;
     r->is_done = s == STATUS_NOT_FOUND;
     if (r->is_done) {
         r->idle_ms = r->idle_ms > 0 ? r->idle_ms : now_ms(r);

@@ -191,32 +191,49 @@ static bool is_whole(const struct replay *r)
     return !r->differs && !r->restore.survey.has_gap;
 }
 
-/* A delta fits any moment between its base and its cut (SWITCH-4). */
-static bool takes_base(struct replay *r, struct bytes stored)
+/* An empty delta tells a tool that follows to stand back. */
+static enum status announce(struct restore *restore)
 {
-    struct backup_manifest *base = &r->switchover->base;
-    if (!is_whole(r) || backup_manifest_decode(stored, base, &(struct error){0}) != STATUS_OK) {
-        return false;
-    }
+    struct replay *r = replay_of(restore);
+    enum status s = join_load(r);
+    struct delta notice = {.to = r->at};
+    notice.to.is_switching = notice.to.has_switched = true;
+    return finish_step(r, s == STATUS_OK && is_whole(r) ? replay_send_delta(r, &notice) : s);
+}
+
+/* A delta fits any moment between its base and its cut (SWITCH-4). */
+static bool has_reached(const struct replay *r, const struct backup_manifest *base)
+{
     struct moment from = moment_of(base);
-    return memcmp(from.cluster, r->at.moment.cluster, BACKUP_ID_BYTES) == 0 &&
+    return is_whole(r) && memcmp(from.cluster, r->at.moment.cluster, BACKUP_ID_BYTES) == 0 &&
            !moment_precedes(&r->at.moment, &from);
 }
 
-static enum status prepare_standby(struct restore *restore)
+/* Another tool may advance both, so the moment is read after the base. */
+static enum status read_base(struct restore *restore)
 {
     struct replay *r = replay_of(restore);
+    struct switchover *w = r->switchover;
     struct client_reply reply;
     enum status s = join_load(r);
-    if (s == STATUS_OK && !r->at.is_switching && r->at.moment.branch != 0 && is_whole(r)) {
-        struct delta notice = {.to = r->at};
-        notice.to.is_switching = notice.to.has_switched = true;
-        return replay_send_delta(r, &notice);
-    }
     s = s == STATUS_OK ? client_call(restore->link, &reply, NULL, "STANDBY BASE") : s;
-    r->switchover->has_base = s == STATUS_OK && takes_base(r, reply.value.text);
-    r->switchover->before = r->at.moment;
+    w->has_base =
+        s == STATUS_OK && backup_manifest_decode(reply.value.text, &w->base, NULL) == STATUS_OK;
+    s = s == STATUS_OK ? restore_survey(restore) : s;
+    s = s == STATUS_OK ? join_load(r) : s;
+    w->has_base = w->has_base && has_reached(r, &w->base);
+    w->before = r->at.moment;
     return finish_step(r, s);
+}
+
+static enum status check_file(struct restore *restore)
+{
+    struct replay *r = replay_of(restore);
+    struct preflight_limits limits;
+    struct error all = {0};
+    enum status s = preflight_ask(restore->link, &limits);
+    replay_check_data(restore, &limits, &all);
+    return finish_step(r, s == STATUS_OK ? preflight_conclude(restore->link, &all) : s);
 }
 
 /* Another tool may bring a later cut meanwhile, which serves as well. */
@@ -236,7 +253,7 @@ static enum status apply_file(struct restore *restore)
     if (!is_whole(r)) {
         return refuse(r, STATUS_CORRUPT, REPLAY_DIFFERS);
     }
-    return finish_step(r, STATUS_OK);
+    return finish_step(r, replay_check_promotion(r));
 }
 
 /* Brings the standby to a cut that begins now, and checks that it could open with that. */
@@ -244,8 +261,11 @@ static enum status transfer(struct switchover *w, uint64_t *out_bytes)
 {
     struct replay *r = w->standby.replay;
     struct error *error = &w->result->error;
-    enum status s = run_steps(&w->standby, prepare_standby);
+    enum status s = run_steps(&w->standby, read_base);
     s = s == STATUS_OK ? cut(&w->source, write_file) : s;
+    if (s == STATUS_NOT_FOUND) { /* A restart has taken a frozen group away. */
+        s = cut(&w->source, write_file);
+    }
     if (s != STATUS_OK) {
         return s;
     }
@@ -254,8 +274,9 @@ static enum status transfer(struct switchover *w, uint64_t *out_bytes)
     s = s == STATUS_OK ? backup_chain_check(r->file.chain, error) : s;
     if (s == STATUS_OK) {
         *out_bytes = backup_chain_summary(r->file.chain)->counts.bytes;
-        s = run_steps(&w->standby, apply_file);
+        s = run_steps(&w->standby, check_file);
     }
+    s = s == STATUS_OK ? run_steps(&w->standby, apply_file) : s;
     replay_close_file(r, &r->file);
     return s;
 }
@@ -433,7 +454,10 @@ static enum status switch_over(struct switchover *w)
     if (s != STATUS_OK) {
         return s;
     }
-    s = w->has_handed_over || w->may_be_demoted ? s : catch_up(w);
+    if (!w->has_handed_over) {
+        s = run_steps(&w->standby, announce);
+        s = s == STATUS_OK && !w->may_be_demoted ? catch_up(w) : s;
+    }
     uint64_t closed_ms = now_ms(w->source.replay);
     s = s == STATUS_OK && !w->has_handed_over ? close_source(w) : s;
     s = s == STATUS_OK ? run_steps(&w->standby, open_standby) : s;

@@ -3,6 +3,7 @@
 #define BACKUP_TAKE_H
 
 #include "backup/writer.h"
+#include "base/level.h"
 #include "client/link.h"
 
 #define BACKUP_TAKE_PATIENCE_MS 20000u
@@ -27,5 +28,10 @@ MUST_CHECK enum status backup_take(struct client_link *link,
 /* Has the cluster note the time for its metrics. Call it once the file is durable. */
 MUST_CHECK enum status backup_take_done(struct client_link *link,
                                         const struct backup_take_options *options);
+/* Returns the form of DOUGONG BACKUP by which a cluster of this level comes to expect deltas. */
+static inline const char *take_expecting_word(unsigned level)
+{
+    return level >= LEVEL_SWITCHOVER ? "EXPECT" : "DELTA";
+}
 
 #endif

@@ -497,6 +497,7 @@ static enum status check_no_loss(struct timeline *t,
     if (loss == NULL || t->accepts_loss) {
         return STATUS_OK;
     }
+    t->refused_ms = at->time_ms;
     return error_set(
         t->error,
         STATUS_INCOMPLETE,

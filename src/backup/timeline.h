@@ -44,6 +44,7 @@ struct timeline {
     size_t merged_max;
     bool accepts_loss;         /* A later file may lack writes of the moment that it follows. */
     uint64_t record_bytes_max; /* see backup_merge_create */
+    uint64_t refused_ms; /* the time of the last moment behind which it has found such a loss */
     struct backup_listing listing;
     /* The path begins with the file of its moment, and goes back to a full backup, which is open.
      */

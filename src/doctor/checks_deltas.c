@@ -34,7 +34,9 @@ static const uint64_t *of_standby(const struct checkup *c)
 void summarize_deltas(const struct checkup *c, struct buf *out)
 {
     const uint64_t *figures = of_delta(c);
-    if (figures != NULL) {
+    if (figures != NULL && figures[HEALTH_AWAITS_FIRST_DELTA] != 0) {
+        buf_append_text(out, " No delta has been written since it opened.");
+    } else if (figures != NULL) {
         buf_printf(out,
                    " The last delta is %" PRIu64 " s old.",
                    figures[HEALTH_DELTA_AGE_MS] / SECOND_MS);
@@ -70,4 +72,13 @@ void check_standby(const struct exam *e, struct finding *f)
 void check_standby_behind(const struct exam *e, struct finding *f)
 {
     describe_standby(e, f, true);
+}
+
+void check_source_loss(const struct exam *e, struct finding *f)
+{
+    const uint64_t *figures = of_standby(e->checkup);
+    if (figures != NULL && figures[HEALTH_REFUSES_LOSS] != 0) {
+        buf_append_text(&f->what,
+                        "The standby has stopped, because its source may have lost writes.");
+    }
 }

@@ -99,6 +99,8 @@ enum health_figure {
     HEALTH_DISK_CAPACITY_BYTES, /* how large the store may grow; 0 if that is unknown */
     HEALTH_KEY_STATE,           /* enum health_key */
     HEALTH_IS_DISK_SHORT,       /* It is below two reserves, and the policy evicts (EVICT-13). */
+    HEALTH_AWAITS_FIRST_DELTA,
+    HEALTH_REFUSES_LOSS, /* Its standby does not follow the source from its moment. */
     HEALTH_FIGURE_COUNT
 };
 

@@ -15,6 +15,8 @@
 #define LAST_BACKUP_KEY "backup"
 /* This one has that of the last file of `backup --follow`, a space, and its interval in ms. */
 #define LAST_DELTA_KEY "delta"
+/* This has the time of a moment from which a standby has refused to follow its source. */
+#define REFUSED_LOSS_KEY "loss"
 
 /* A backup may need several attempts at its cut. This tells their states apart. */
 struct cut_name {

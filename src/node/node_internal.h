@@ -82,6 +82,7 @@ struct last_backup {
     uint64_t wall_ms;
     uint64_t every_ms; /* Only a delta has this and the next. */
     uint64_t due_us;   /* of the next look */
+    bool is_awaited;   /* The time is that since which the first delta has been expected. */
     bool is_known;
     bool is_fetching; /* A worker reads its row. */
 };
@@ -116,6 +117,7 @@ struct node {
     struct snapshots *snapshots; /* NULL: the store is volatile */
     struct cuts *cuts;
     struct last_backup last_backup;
+    struct last_backup refused_loss;
     struct last_backup last_delta;
     struct disk disk;
     struct disk_limit disk_limit;
@@ -274,6 +276,8 @@ struct delta_ages {
     uint64_t every_ms; /* 0 unless this node knows that deltas are expected */
     uint64_t delta_ms;
     uint64_t standby_ms;
+    bool awaits_first;
+    bool refuses_loss;
     bool is_standby;
 };
 

@@ -309,7 +309,7 @@ static const struct command dougong_subcommands[] = {
                    PREPARE_BACKUP,
                    AUDIT_ALWAYS,
                    4,
-                   "<BEGIN | PROBE | END | DONE | FOLLOW | DELTA> id:int",
+                   "<BEGIN | PROBE | END | DONE | FOLLOW | DELTA | EXPECT | LOSS> id:int",
                    "Announces a backup to all nodes, ends it, or notes its success"),
     {
         /* It is logged like a write, but changes no key, and must work on full disks. */

@@ -145,7 +145,7 @@ static void note_success(struct catalog_routine *routine, struct cut_name name)
 }
 
 /* FOLLOW has its effect on the session (gateway/session/audit.c). */
-static void serve_follower(struct catalog_routine *routine, uint64_t every_ms, bool has_file)
+static void serve_follower(struct catalog_routine *routine, uint64_t every_ms, bool is_noted)
 {
     const struct catalog_options *o = &routine->catalog->options;
     if (*o->level < LEVEL_HISTORY) {
@@ -154,8 +154,19 @@ static void serve_follower(struct catalog_routine *routine, uint64_t every_ms, b
     }
     buf_clear(&routine->answer, 0);
     buf_printf(&routine->answer, "%" PRIu64 " %" PRIu64, env_time_ms(o->env), every_ms);
+    if (bytes_equal_nocase(routine->args[2], "expect")) {
+        buf_append_text(&routine->answer, " 1"); /* Older builds read only two numbers. */
+    }
     struct bytes args[2] = {buf_bytes(&routine->answer)};
-    if (!has_file || routine_ask_metadata(routine, COMMAND_ID_SET, LAST_DELTA_KEY, args)) {
+    if (!is_noted || routine_ask_metadata(routine, COMMAND_ID_SET, LAST_DELTA_KEY, args)) {
+        resp_write_simple(&routine->out, "OK");
+    }
+}
+
+static void note_refused_loss(struct catalog_routine *routine)
+{
+    struct bytes args[2] = {routine->args[3]};
+    if (routine_ask_metadata(routine, COMMAND_ID_SET, REFUSED_LOSS_KEY, args)) {
         resp_write_simple(&routine->out, "OK");
     }
 }
@@ -177,7 +188,11 @@ void catalog_backup(struct catalog_routine *routine)
         note_success(routine, name);
     } else if (bytes_equal_nocase(routine->args[2], "follow")) {
         serve_follower(routine, name.backup, false);
-    } else if (bytes_equal_nocase(routine->args[2], "delta")) {
+    } else if (bytes_equal_nocase(routine->args[2], "loss") &&
+               *routine->catalog->options.level >= LEVEL_SWITCHOVER) {
+        note_refused_loss(routine);
+    } else if (bytes_equal_nocase(routine->args[2], "delta") ||
+               bytes_equal_nocase(routine->args[2], "expect")) {
         serve_follower(routine, name.backup, true);
     } else if (!bytes_equal_nocase(routine->args[2], "end")) {
         (void)routine_fail(routine, ERROR_SYNTAX);

@@ -12,9 +12,9 @@ struct blocking_times node_blocking_times(const struct node *node)
         times.paused_ms = (node->server.pause_until_us - now_us) / MS_US;
     }
     group_set_each(g, &node->held) {
-        uint64_t ms = loading_lock_delay_ms(shard_loading_state(node->groups[g].shard), time_ms);
-        if (ms > times.lock_delay_ms) {
-            times.lock_delay_ms = ms;
+        const struct loading_state *load = shard_loading_state(node->groups[g].shard);
+        if (!loading_is_standby(load)) {
+            times.lock_delay_ms = MAX(times.lock_delay_ms, loading_lock_delay_ms(load, time_ms));
         }
     }
     return times;

@@ -219,6 +219,8 @@ static void note_deltas(struct node *node, uint64_t *figures)
     figures[HEALTH_DELTA_AGE_MS] = ages.delta_ms;
     figures[HEALTH_IS_STANDBY] = ages.is_standby;
     figures[HEALTH_STANDBY_AGE_MS] = ages.standby_ms;
+    figures[HEALTH_AWAITS_FIRST_DELTA] = ages.awaits_first;
+    figures[HEALTH_REFUSES_LOSS] = ages.refuses_loss;
 }
 
 static void list_peers(const struct cluster *c, struct buf *out)

@@ -37,6 +37,7 @@ static void look(struct node *node, struct last_backup *b, const char *key)
         struct bytes rest = buf_bytes(&text);
         b->wall_ms = take_number(&rest);
         b->every_ms = take_number(&rest);
+        b->is_awaited = take_number(&rest) != 0;
         b->due_us = env_now_us(node->env) + DELTA_LOOK_US;
         b->is_known = true;
     }
@@ -66,6 +67,11 @@ struct delta_ages node_delta_ages(struct node *node)
     ages.delta_ms = ages.every_ms > 0 ? age_ms(node, node->last_delta.wall_ms) : 0;
     ages.is_standby = node_standby(node, &moment_ms);
     ages.standby_ms = ages.is_standby ? age_ms(node, moment_ms) : 0;
+    ages.awaits_first = node->last_delta.is_awaited;
+    if (ages.is_standby) {
+        look(node, &node->refused_loss, REFUSED_LOSS_KEY);
+        ages.refuses_loss = moment_ms > 0 && node->refused_loss.wall_ms == moment_ms;
+    }
     return ages;
 }
 
@@ -75,6 +81,9 @@ void node_last_backup_flush(struct node *node)
     struct last_backup *delta = &node->last_delta;
     if (node->last_backup.is_fetching) {
         look(node, &node->last_backup, LAST_BACKUP_KEY);
+    }
+    if (node->refused_loss.is_fetching) {
+        look(node, &node->refused_loss, REFUSED_LOSS_KEY);
     }
     if (delta->is_fetching ||
         (node->maxmemory.history.time_ms > 0 && env_now_us(node->env) >= delta->due_us)) {

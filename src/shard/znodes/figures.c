@@ -17,9 +17,7 @@ void tree_figures_update(struct tree_figures *f, struct shard *s)
     }
     f->has_counts = true;
     f->sessions = lock_table_counts(shard_newest_locks(s)).zk_sessions;
-    f->lock_delay_ms = loading_is_standby(&s->state.load)
-                           ? 0
-                           : loading_lock_delay_ms(&s->state.load, env_time_ms(s->env));
+    f->lock_delay_ms = loading_lock_delay_ms(&s->state.load, env_time_ms(s->env));
     f->order_bytes = s->sweeper->order_bytes;
     f->is_loading = loading_shuts_tree(&s->state.load);
 }
