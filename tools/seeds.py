@@ -177,6 +177,7 @@ PLANS = [
             "src/backup/",
             "src/gateway/catalog/standby",
             "src/keyspace/history",
+            "src/keyspace/overlay",
             "src/shard/standby/",
             "src/snapshot/",
             "sim/clients/deltas/",

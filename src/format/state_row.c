@@ -269,6 +269,9 @@ void state_row_encode(struct buf *out, const struct state_row *row)
     if (row->level >= LEVEL_HISTORY) {
         history_append(out, &row->history);
     }
+    if (row->level >= LEVEL_STANDBY_READS && loading_takes_deltas(&row->load)) {
+        overlay_append(out, &row->overlay);
+    }
     uint8_t count = append_databases(out, row->databases, row->level);
     out->data[count_at] = count;
     if (base->config.index > 0) {
@@ -323,6 +326,10 @@ static void decode_fields_of_levels(struct decoder *d, struct state_row *row)
     }
     if (row->level >= LEVEL_HISTORY) {
         history_decode(d, &row->history);
+    }
+    if (row->level >= LEVEL_STANDBY_READS && loading_takes_deltas(&row->load)) {
+        overlay_decode(d, &row->overlay);
+        decoder_require(d, row->overlay.staged_pages <= row->load.progress.staged.changes.count);
     }
 }
 

@@ -13,7 +13,7 @@
 #include "data/history.h"
 #include "evict/settings.h"
 #include "format/loading.h"
-#include "keyspace/database.h"
+#include "keyspace/overlay.h"
 
 /* Counts a group's head rows by kind, excluding the group row. */
 struct head_rows {
@@ -56,6 +56,7 @@ struct state_row {
     bool is_new;                     /* from LEVEL_RESTORED_SETTINGS on */
     struct lane_clock lane;          /* from LEVEL_LEASE_PRIORITY on */
     struct history history;          /* from LEVEL_HISTORY on */
+    struct overlay overlay;          /* from LEVEL_STANDBY_READS on, while the load takes deltas */
 };
 
 /* Appends the row's value. At LEVEL_FIRST it uses the format of the first released build. */

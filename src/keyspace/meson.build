@@ -16,6 +16,7 @@ keyspace_lib = static_library(
         'hyperloglog.c',
         'list.c',
         'loans.c',
+        'overlay.c',
         'pages.c',
         'set.c',
         'stream/group.c',

@@ -35,6 +35,9 @@ static enum status damaged(struct view_local *v, enum status status)
 static enum status decode(struct view_local *v, const struct blob *row, struct object *out_object)
 {
     enum status s = object_of_row(row, out_object);
+    if (s == STATUS_OK && overlay_is_visible(v->overlay)) {
+        overlay_set_versions(v->overlay, out_object);
+    }
     return s == STATUS_OK ? s : damaged(v, s);
 }
 
@@ -84,7 +87,8 @@ static enum status object_row_of(struct view_local *v, struct bytes key, struct 
         return STATUS_NOT_FOUND;
     }
     if (v->space.database != DATABASE_HOLDERS) {
-        return local_row(v, buf_bytes(&v->row_key), out_row);
+        enum status s = local_overlaid_row(v, buf_bytes(&v->row_key), out_row);
+        return s != STATUS_NOT_FOUND ? s : local_row(v, buf_bytes(&v->row_key), out_row);
     }
     bool is_kept = v->is_keeping && omap_get(&v->kept, buf_bytes(&v->row_key), &item);
     *out_row = is_kept ? item.value : v->holders(v->owner, key);
@@ -467,8 +471,7 @@ enum status local_next_row(struct view_local *v,
                            bool *out_is_deleted)
 {
     struct omap_item item;
-    enum status s =
-        store_step(v->store, buf_bytes(&v->row_key), ROW_KEY_SPACE_BYTES, inout_left, &item);
+    enum status s = overlay_step(v, buf_bytes(&v->row_key), inout_left, &item);
     if (s != STATUS_OK) {
         v->is_range = s == STATUS_NOT_CACHED;
         return s == STATUS_NOT_FOUND || s == STATUS_NOT_CACHED ? s : damaged(v, s);
@@ -524,7 +527,7 @@ static enum status local_range(struct view *view,
     struct view_local *v = local_of(view);
     struct buf key = buf_empty(ROW_KEY_BYTES_MAX);
     v->base.is_range_long = false;
-    if (v->databases[v->space.database].keys == 0) {
+    if (overlay_count(v, v->space.database, UINT64_MAX) == 0) {
         reached("shard: a walk through a database without keys");
         return STATUS_OK; /* A seek would make a worker step over all deleted rows. */
     }
@@ -550,6 +553,9 @@ static enum status local_range(struct view *view,
         s = local_next_row(v, &left, &key, &object, &is_deleted);
         if (s != STATUS_OK) {
             break;
+        }
+        if (is_deleted && v->operations != NULL) {
+            continue;
         }
         v->base.is_range_long = left == 0;
         bool is_gone = is_deleted || object_is_expired(&object, v->now_ms);
@@ -579,13 +585,16 @@ static void local_select(struct view *view, uint8_t database)
 static void local_count(struct view *view, struct view_counts *out_counts)
 {
     struct view_local *v = local_of(view);
-    const struct database *d = local_database(v);
-    *out_counts = (struct view_counts){.keys = d->keys, .expiring = d->expiring};
+    *out_counts = (struct view_counts){.keys = overlay_count(v, v->space.database, UINT64_MAX),
+                                       .expiring = local_database(v)->expiring};
 }
 
 static struct view_counts local_count_bands(struct view *view, uint64_t bands)
 {
-    return bands_count(local_database(local_of(view)), bands);
+    const struct view_local *v = local_of(view);
+    struct view_counts counts = bands_count(local_database(v), bands);
+    counts.keys = overlay_count(v, v->space.database, bands);
+    return counts;
 }
 
 /* Drops all rows of this kind in the selected keyspace. */
@@ -673,6 +682,7 @@ void view_local_init(struct view_local *v, struct store *store, struct database 
     *v = (struct view_local){.base.ops = &local_ops, .store = store, .databases = databases};
     static const uint64_t none = 0;
     v->copied_to = &none;
+    v->overlay = &overlay_none;
     v->base.execution = &v->execution;
     v->execution.work_max = UINT64_MAX;
     buf_init(&v->missed_first, ROW_KEY_BYTES_MAX);
@@ -681,6 +691,7 @@ void view_local_init(struct view_local *v, struct store *store, struct database 
     buf_init(&v->row_key, ROW_KEY_BYTES_MAX + 1);
     buf_init(&v->range_key, ROW_KEY_PREFIX_BYTES);
     buf_init(&v->index_key, ROW_KEY_BYTES_MAX);
+    buf_init(&v->overlay_key, ROW_KEY_BYTES_MAX);
 }
 
 void view_local_begin_entry(struct view_local *v)
@@ -763,4 +774,5 @@ void view_local_deinit(struct view_local *v)
     buf_deinit(&v->row_key);
     buf_deinit(&v->range_key);
     buf_deinit(&v->index_key);
+    buf_deinit(&v->overlay_key);
 }

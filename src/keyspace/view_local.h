@@ -9,6 +9,7 @@
 #include "base/stat.h"
 #include "keyspace/database.h"
 #include "keyspace/deletions.h"
+#include "keyspace/overlay.h"
 #include "keyspace/view.h"
 #include "store/store.h"
 
@@ -62,7 +63,8 @@ struct view_local {
      * (STANDBY-5).
      */
     const uint64_t *copied_to;
-    struct history *history; /* If not NULL, it gets a record of each change (HISTORY-1). */
+    const struct overlay *overlay; /* never NULL */
+    struct history *history;       /* If not NULL, it gets a record of each change (HISTORY-1). */
     uint64_t history_value_bytes;
     /* This optional callback runs right before a page is written or deleted. */
     void (*page_changes)(void *owner, const struct page_name *name, struct bytes row_key);
@@ -145,9 +147,10 @@ struct view_local {
     size_t large_count;
     size_t large_capacity;
 
-    struct buf row_key;   /* row key of the last lookup */
-    struct buf range_key; /* where the last range began */
-    struct buf index_key; /* scratch */
+    struct buf row_key;     /* row key of the last lookup */
+    struct buf range_key;   /* where the last range began */
+    struct buf index_key;   /* scratch */
+    struct buf overlay_key; /* scratch */
 };
 
 /* Borrows `databases`, an array of DATABASE_COUNT. The caller sets the slot range in v->base. */

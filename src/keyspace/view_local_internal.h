@@ -19,6 +19,15 @@ static inline bool local_is_standby(const struct view_local *v)
     return *v->copied_to == VERSION_UNKNOWN;
 }
 
+/* Works like overlay_find in the selected database, also without a visible overlay. */
+static inline enum status local_overlaid_row(struct view_local *v,
+                                             struct bytes row_key,
+                                             struct blob **out_row)
+{
+    bool is_overlaid = overlay_is_visible(v->overlay) && v->space.database != DATABASE_STAGED;
+    return is_overlaid ? overlay_find(v, row_key, out_row) : STATUS_NOT_FOUND;
+}
+
 /*
  * A long read would replace the whole cache with pages that it needs once. It may hold them itself,
  * because a page that has changed since its start is among the kept rows (STEP-3).
@@ -42,8 +51,8 @@ void local_rewrite(struct view_local *v,
 bool local_has_lock(const struct view_local *v, struct bytes key);
 /*
  * Reads the first row at or after v->row_key and advances v->row_key past it. Returns NOT_FOUND at
- * the end. After skipping *inout_left deleted rows it may return a deleted one, with
- * *out_is_deleted set.
+ * the end. After skipping *inout_left deleted rows, or under an overlay, it may return a deleted
+ * one, with *out_is_deleted set.
  */
 MUST_CHECK enum status local_next_row(struct view_local *v,
                                       uint64_t *inout_left,

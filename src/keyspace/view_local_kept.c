@@ -42,7 +42,7 @@ void view_local_take_missed(struct view_local *v, struct store_fetch *fetch)
         v->is_range = false;
         fetch->same_bytes = ROW_KEY_SPACE_BYTES;
         fetch->rows_wanted = v->base.range_keys + 1;
-        store_fetch_add(fetch, buf_bytes(&v->row_key));
+        overlay_fetch_step(v, buf_bytes(&v->row_key), fetch);
         return;
     }
     if (v->missed.count == 0) {

@@ -9,16 +9,25 @@ static struct bytes row_key_of(struct view_local *v, const struct page_name *nam
     return buf_bytes(&v->index_key);
 }
 
-enum status local_get_page(struct view *view, const struct page_name *name, struct blob **out_page)
+static enum status get_stored(struct view_local *v, struct bytes row_key, struct blob **out_page)
 {
-    struct view_local *v = local_of(view);
-    struct bytes row_key = row_key_of(v, name);
     struct omap_item item;
     if (v->is_keeping && omap_get(&v->kept, row_key, &item) && item.value == NULL) {
         reached("keyspace: a read needs a page that has changed");
         v->is_outdated = true;
     }
-    enum status status = v->is_outdated ? STATUS_NOT_CACHED : local_row(v, row_key, out_page);
+    return v->is_outdated ? STATUS_NOT_CACHED : local_row(v, row_key, out_page);
+}
+
+enum status local_get_page(struct view *view, const struct page_name *name, struct blob **out_page)
+{
+    struct view_local *v = local_of(view);
+    struct bytes row_key = row_key_of(v, name);
+    enum status status =
+        v->is_outdated ? STATUS_NOT_CACHED : local_overlaid_row(v, row_key, out_page);
+    if (status == STATUS_NOT_FOUND) {
+        status = get_stored(v, row_key, out_page);
+    }
     v->stats->pages_read += status == STATUS_OK ? 1 : 0;
     return status;
 }

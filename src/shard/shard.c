@@ -18,6 +18,7 @@ void shard_view_init(struct shard *s, struct view_local *v, struct database *dat
     v->stats = s->stats;
     v->execution.expired_fields = &s->stats->expired_subkeys;
     v->copied_to = &s->state.load.copied_to;
+    v->overlay = &s->state.overlay;
     v->has_lock = shard_has_lock;
     v->holders = shard_holders;
     v->owner = s;
@@ -65,7 +66,7 @@ void shard_flush(struct shard *s)
     script_queue_flush(s);
     admission_flush(s);
     shard_split_flush(s);
-    if (standby_holds(s)) {
+    if (standby_is_applying(s)) {
         standby_propose(s);
     }
     cut_hold_flush(s);

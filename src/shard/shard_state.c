@@ -158,6 +158,7 @@ static void put_head_rows(struct saving to,
         .maxmemory = state->maxmemory,
         .is_new = state->is_new,
         .history = state->history,
+        .overlay = state->overlay,
     };
     memcpy(row.databases, state->databases, sizeof row.databases);
     struct buf value = buf_empty(BUF_UNBOUNDED);
@@ -498,6 +499,7 @@ enum status shard_restore(void *owner,
     s->state.operations = to.row.operations;
     s->state.lane = to.row.lane;
     s->state.history = to.row.history;
+    s->state.overlay = to.row.overlay;
     shard_history_connect(s);
     shard_locks_connect(s, &s->apply.view.base);
     shard_use_deletions(s, to.state.deletions);
@@ -570,13 +572,16 @@ struct view_counts shard_counts(const struct shard *s, uint8_t database)
 {
     ensure(database < LIMIT_DATABASES);
     const struct database *d = &s->state.databases[database];
-    return (struct view_counts){.keys = d->keys, .expiring = d->expiring};
+    return (struct view_counts){.keys = overlay_count(&s->read_view, database, UINT64_MAX),
+                                .expiring = d->expiring};
 }
 
 struct view_counts shard_band_counts(const struct shard *s, uint8_t database, uint64_t bands)
 {
     ensure(database < LIMIT_DATABASES);
-    return bands_count(&s->state.databases[database], bands);
+    struct view_counts counts = bands_count(&s->state.databases[database], bands);
+    counts.keys = overlay_count(&s->read_view, database, bands);
+    return counts;
 }
 
 struct expiry_tally shard_tally(const struct shard *s, uint8_t database, uint64_t bands)

@@ -33,6 +33,7 @@ struct group_state {
     uint64_t participant_empty_bytes; /* memory use of an empty participant table */
     struct database databases[DATABASE_COUNT];
     struct history history;
+    struct overlay overlay;
 };
 
 /* Tracks the group's rows in the store. Invariant: sync_index <= write_back_index <= index. */

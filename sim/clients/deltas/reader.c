@@ -17,6 +17,8 @@
 #define SKEW_MS 5000u
 #define COMMAND_BYTES 128u
 #define IS_APPLYING "TRYAGAIN the standby is applying a delta"
+#define COUNT_KEYS "DBSIZE\n"
+#define LIST_KEYS "KEYS *\n"
 #define SCRIPT "local r = {} for i, k in ipairs(KEYS) do r[i] = redis.call('DUMP', k) end return r"
 
 enum form {
@@ -112,8 +114,8 @@ static void pick_reads(struct batch *b)
     for (unsigned i = 0; i < READS_MAX; i++) {
         b->keys[i] = pick_key(b);
     }
-    /* A transaction waits for the end of the delta, and its reader then sees nothing of it. */
-    bool is_quick = r->is_committing && prng_chance(b->prng, 800);
+    /* A transaction may take longer than the delta, and its reader then sees nothing of that. */
+    bool is_quick = r->is_committing && prng_chance(b->prng, 500);
     b->form = is_quick ? FORM_PIPELINE : (enum form)prng_below(b->prng, FORM_COUNT);
     b->count = (unsigned)prng_between(b->prng, 1, READS_MAX);
     for (unsigned i = 0; i < b->count; i++) {
@@ -122,6 +124,10 @@ static void pick_reads(struct batch *b)
         b->is_of_all[i] = !is_dump;
         b->held[i] = held_moment(r, &b->keys[i]);
         b->reads[i] = buf_empty(BUF_UNBOUNDED);
+        if (!is_dump && prng_chance(b->prng, 200)) {
+            buf_append_text(&b->reads[i], prng_chance(b->prng, 500) ? COUNT_KEYS : LIST_KEYS);
+            continue;
+        }
         resp_write_array(&b->reads[i], is_dump ? 2 : 1 + READS_MAX);
         resp_write_bulk_text(&b->reads[i], is_dump ? "DUMP" : of_all);
         put_keys(is_dump ? &b->keys[i] : b->keys, is_dump ? 1 : READS_MAX, &b->reads[i]);
@@ -150,10 +156,32 @@ static size_t put_batch(const struct batch *b, struct buf *out)
 
 /* ---- judging --------------------------------------------------------------------------------- */
 
+/* A standby counts expired keys, but does not list them. Its promotion may delete any key. */
+static bool explains_count(const struct batch *b, const struct image *m, struct bytes reply)
+{
+    struct resp_value v;
+    int64_t all = 0;
+    int64_t lasting = 0;
+    omap_each(item, &m->objects) {
+        struct object object;
+        if (item.key.data[0] == b->database && object_of_row(item.value, &object) == STATUS_OK) {
+            all++;
+            lasting += object_due_ms(&object) == 0 ? 1 : 0;
+        }
+    }
+    if (b->replayer->may_be_open || resp_value_read(&reply, &v) != STATUS_OK) {
+        return b->replayer->may_be_open;
+    }
+    return v.type == RESP_TYPE_ARRAY ? v.count >= lasting && v.count <= all : v.integer == all;
+}
+
 /* Any reply will do if the clocks may disagree about an expiry, or fields may have been purged. */
 static bool explains(const struct batch *b, struct image *m, unsigned read)
 {
     struct bytes command = buf_bytes(&b->reads[read]);
+    if (bytes_equal_text(command, COUNT_KEYS) || bytes_equal_text(command, LIST_KEYS)) {
+        return explains_count(b, m, b->replies[read]);
+    }
     m->now_ms = b->early_ms;
     struct blob *early = blob_copy(image_run(m, b->database, command));
     m->now_ms = replayer_late_ms(b->replayer);

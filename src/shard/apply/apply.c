@@ -17,6 +17,7 @@
 #include "command/growth.h"
 #include "keyspace/budget.h"
 #include "shard/apply/parts.h"
+#include "shard/standby/standby.h"
 #include "shard/task.h"
 #include "shard/txn/internal.h"
 
@@ -417,6 +418,9 @@ static enum status apply_commands(struct shard *s,
 static void finish_entry(struct shard *s, struct proposal *p)
 {
     ensure(s->progress.task == NULL && s->apply.write_set.rows.count == 0);
+    if (standby_is_applying(s)) {
+        standby_end_entry(s);
+    }
     shard_history_settle(s);
     s->progress = (struct progress){0};
     shard_walk_end(s);

@@ -40,7 +40,17 @@ static bool is_lacking_row(struct shard *s, struct bytes row_key, enum status *o
 bool shard_lacks_row(struct shard *s, uint8_t database, struct bytes key, enum status *out_damage)
 {
     struct bytes row_key = shard_row_key(s, database, key);
-    return database_has_rows(database) && is_lacking_row(s, row_key, out_damage);
+    if (!database_has_rows(database)) {
+        return false;
+    }
+    bool lacks = is_lacking_row(s, row_key, out_damage);
+    if (lacks || !overlay_is_visible(&s->state.overlay)) {
+        return lacks;
+    }
+    row_key = overlay_row_key(&s->read_view, row_key);
+    buf_clear(&s->row_key, SIZE_MAX);
+    buf_append_bytes(&s->row_key, row_key);
+    return is_lacking_row(s, row_key, out_damage);
 }
 
 enum prefetch_mode {
@@ -74,6 +84,8 @@ static void prefetch_start(struct prefetch *p, struct shard *s, struct store_fet
     gather_clear(p);
 }
 
+_Static_assert(STORE_PREFETCH_MAX % 2 == 0, "under an overlay, each key has two rows");
+
 /* Adds a key. Returns false if the collection is now full. */
 static bool gather_key(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
@@ -81,8 +93,15 @@ static bool gather_key(void *ctx, uint8_t database, struct bytes key, bool is_wr
     struct keyspace space = shard_keyspace(p->shard, database);
     (void)is_written;
     if (database_has_rows(database)) {
-        row_key_append(&p->shard->fetches->row_keys, &space, key);
-        p->ends[p->count++] = p->shard->fetches->row_keys.size;
+        struct buf *keys = &p->shard->fetches->row_keys;
+        size_t start = keys->size;
+        row_key_append(keys, &space, key);
+        p->ends[p->count++] = keys->size;
+        if (overlay_is_visible(&p->shard->state.overlay)) {
+            struct bytes row_key = bytes_from(buf_bytes(keys), start);
+            buf_append_bytes(keys, overlay_row_key(&p->shard->read_view, row_key));
+            p->ends[p->count++] = keys->size;
+        }
     }
     return p->count < STORE_PREFETCH_MAX;
 }
@@ -370,10 +389,10 @@ void shard_fetch_read(struct shard *s, struct shard_request *r, const struct vie
         /* The extra row tells the range where to continue. */
         f->fetch.rows_wanted = view->base.range_keys + 1;
         f->fetch.passed_max = VIEW_LOCAL_PASSED_MAX;
-        store_fetch_add(&f->fetch, buf_bytes(&view->row_key));
+        overlay_fetch_step(view, buf_bytes(&view->row_key), &f->fetch);
         if (r->read.has_missed) {
             /* Fetch the start of the range too, or large rows could evict each other forever. */
-            store_fetch_add(&f->fetch, buf_bytes(&view->range_key));
+            overlay_fetch_step(view, buf_bytes(&view->range_key), &f->fetch);
         }
     } else {
         bool has_run = view != NULL;

@@ -62,13 +62,13 @@ static enum status collect(struct shard *s, uint8_t database, const struct named
 {
     struct view_local *v = &s->apply.view;
     struct walk *w = &s->fetches->walk;
-    uint64_t keys = s->state.databases[database].keys;
+    uint64_t keys = overlay_count(v, database, UINT64_MAX);
     if (keys > LIMIT_MULTI_WALK_KEYS + spare->keys) {
         return STATUS_OK;
     }
     while (keys > 0 && w->bytes <= LIMIT_MULTI_WALK_BYTES + spare->bytes) {
         struct omap_item item;
-        enum status status = store_seek(s->store, buf_bytes(&w->from), ROW_KEY_SPACE_BYTES, &item);
+        enum status status = overlay_step(v, buf_bytes(&w->from), &(uint64_t){UINT64_MAX}, &item);
         if (status == STATUS_NOT_FOUND ||
             (status == STATUS_OK && row_key_is_beyond(&s->saved.home, item.key))) {
             break;
@@ -76,8 +76,10 @@ static enum status collect(struct shard *s, uint8_t database, const struct named
         if (status != STATUS_OK) {
             return status;
         }
-        omap_put(&v->walked_rows, item.key, blob_ref(item.value));
-        w->bytes += key_bytes(s, item.key);
+        if (item.value != NULL) {
+            omap_put(&v->walked_rows, item.key, blob_ref(item.value));
+            w->bytes += key_bytes(s, item.key);
+        }
         buf_clear(&w->from, SIZE_MAX);
         buf_append_bytes(&w->from, item.key);
         buf_append(&w->from, "", 1); /* the next possible row */
@@ -126,8 +128,9 @@ void shard_walk_fetch(const struct shard *s, struct store_fetch *fetch)
     reached("shard: an entry waits for the keys of a database");
     fetch->is_seek = true;
     fetch->same_bytes = ROW_KEY_SPACE_BYTES;
-    fetch->rows_wanted = s->state.databases[s->fetches->walk.database].keys;
-    store_fetch_add(fetch, buf_bytes(&s->fetches->walk.from));
+    fetch->rows_wanted =
+        s->state.databases[s->fetches->walk.database].keys + s->state.overlay.objects;
+    overlay_fetch_step(&s->apply.view, buf_bytes(&s->fetches->walk.from), fetch);
 }
 
 void shard_walk_end(struct shard *s)

@@ -15,6 +15,7 @@ struct audit {
     uint64_t uncounted[DATABASES_STORED];
     uint64_t bytes[DATABASES_STORED];
     uint64_t estimates;
+    uint64_t overlaid; /* rows of an overlay */
     uint64_t hash;
 };
 
@@ -126,6 +127,10 @@ static bool claim_pages(struct audit *a, const struct omap_item *row)
 static bool check_pages(struct audit *a, const struct omap_item *row)
 {
     uint8_t kind = row->key.data[ROW_GENERATION_BYTES];
+    if (overlay_owns_row(row->key)) {
+        a->overlaid++;
+        return a->shard->state.overlay.staged_pages > 0;
+    }
     if (kind == ROW_KIND_PAGE) {
         return is_owned(a, row->key);
     }
@@ -175,7 +180,7 @@ bool shard_audit_pages(const struct shard *s)
     (void)claim_extent(&a, shard_keyspace(s, 0), &load->pieces, 0);
     claim_delta(&a, &s->state.load);
     uint64_t staged = a.owned.count;
-    return each_row(&a, check_pages) && counts.garbage == staged &&
+    return each_row(&a, check_pages) && counts.garbage == staged + a.overlaid &&
            a.found == counts.pages + staged;
 }
 
@@ -376,8 +381,11 @@ uint64_t shard_hash(const struct shard *s)
     hash = mix(hash, lock_table_hash(s->state.locks));
     hash = mix(mix(hash, s->state.lane.counter), s->state.lane.time_ms);
     if (shard_has_loaded(s)) {
-        struct buf load = buf_empty(KIB);
+        struct buf load = buf_empty(BUF_UNBOUNDED);
         loading_state_append(&load, &s->state.load);
+        if (s->state.overlay.staged_pages > 0) {
+            overlay_append(&load, &s->state.overlay);
+        }
         hash = mix_bytes(hash, buf_bytes(&load));
         buf_deinit(&load);
     } else if (s->state.load.locks_from_ms != 0) {

@@ -358,5 +358,6 @@ void shard_fill_end(struct shard *s)
     give_up(s, loading_last_database(p), &p->pages);
     give_up(s, 0, &p->pieces);
     view_local_drop_staged(&s->apply.view);
+    s->state.overlay = overlay_none;
     *p = (struct loading_progress){0};
 }

@@ -50,7 +50,7 @@ static bool add_row(void *ctx, uint8_t database, struct bytes key, bool is_writt
 bool shard_gives_place(struct shard *s, struct bytes encoded)
 {
     struct shard_command c;
-    if (s->state.level < LEVEL_READS) {
+    if (s->state.level < LEVEL_READS || overlay_is_visible(&s->state.overlay)) {
         return false;
     }
     shard_decode(s, encoded, &c);

@@ -50,6 +50,11 @@ static struct reader *reader_create(struct shard *s, struct task_options options
     options.wake = on_wake;
     options.owner = reader;
     reader->task = task_create(s, &options);
+    if (overlay_is_visible(&s->state.overlay)) {
+        reader->view.needed |= 1u << DATABASE_STAGED;
+    } else {
+        reader->view.overlay = &overlay_none; /* One that is revealed later has another moment. */
+    }
     list_append(&s->readers->running, &reader->link);
     return reader;
 }

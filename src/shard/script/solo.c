@@ -12,6 +12,7 @@ struct script_solo {
     struct task *task;
     uint64_t flushes;
     unsigned level;
+    bool has_overlay;
     enum script_verdict verdict;
 };
 
@@ -58,10 +59,14 @@ void script_solo_cancel(struct script_job *job)
     }
 }
 
-/* A flush drops rows without handing them over, and a new level may change what commands do. */
+/*
+ * A flush drops rows without handing them over, and an overlay hides them. A new level may change
+ * what commands do.
+ */
 static bool is_outdated(const struct shard *s, const struct script_solo *solo)
 {
     return solo->flushes != count_flushes(s) || solo->level != s->state.level ||
+           solo->has_overlay != overlay_is_visible(&s->state.overlay) ||
            s->raise.proposal > s->proposals.applied;
 }
 
@@ -96,6 +101,7 @@ void script_solo_start(struct shard *s, struct script_job *job)
     solo->job = job;
     solo->flushes = count_flushes(s);
     solo->level = s->state.level;
+    solo->has_overlay = overlay_is_visible(&s->state.overlay);
     solo->task = task_create(s, &options);
     job->solo = solo;
     script_keys_hold(s, job);

@@ -2,6 +2,9 @@
  * This file applies the staged changes of a decided delta. Each LOADSTEP of the stage APPLYING
  * takes one portion. A gateway sends the first, and the leader proposes the others. Nothing can
  * fail here, because no row has changed since the records were checked (STANDBY-1).
+ *
+ * Reads wait only for the first changes. The others of a large delta are in an overlay, which is
+ * revealed before they are applied (STANDBY-9).
  */
 #include "keyspace/pages.h"
 #include "shard/standby/standby.h"
@@ -9,9 +12,12 @@
 /* A portion ends at one of these. They decide the state after an entry, so they belong to a level.
  */
 #define PORTION_EFFECTS 2048u
+#define PORTION_EFFECTS_MIN 256u
 #define PORTION_PAGES 64u
 #define PORTION_BYTES (512u * KIB)
 #define ENTRY_PORTIONS 16u
+/* A portion takes about so long. */
+#define PORTION_MS 5u
 
 struct portion {
     struct shard *shard;
@@ -19,6 +25,10 @@ struct portion {
     uint32_t page_count;
     uint32_t effects;
     uint64_t bytes;
+    /* With a visible overlay, these have a sized row key and a struct blob * for each effect. */
+    struct buf row_keys;
+    struct buf rows;
+    uint32_t rows_written;
 };
 
 struct blob *standby_get_staged(struct shard *s, uint32_t number)
@@ -39,9 +49,18 @@ struct blob *standby_get_staged(struct shard *s, uint32_t number)
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
+/* A read may wait for a portion of each group on its node, so the groups share that time. */
+static uint32_t effects_max(const struct shard *s)
+{
+    uint32_t share =
+        PORTION_EFFECTS * (uint32_t)(s->state.range.end - s->state.range.first) / SLOT_COUNT;
+    return overlay_is_visible(&s->state.overlay) ? MAX(share, PORTION_EFFECTS_MIN)
+                                                 : PORTION_EFFECTS;
+}
+
 static bool is_full(const struct portion *p)
 {
-    return p->effects == PORTION_EFFECTS || p->bytes >= PORTION_BYTES;
+    return p->effects == effects_max(p->shard) || p->bytes >= PORTION_BYTES;
 }
 
 static bool read_page(struct portion *p, const struct blob *page, uint32_t offset)
@@ -55,8 +74,50 @@ static bool read_page(struct portion *p, const struct blob *page, uint32_t offse
             view->ops->damaged(view);
             return false;
         }
+        if (overlay_is_visible(&p->shard->state.overlay)) {
+            buf_append_sized(&p->row_keys, standby_row_key(p->shard, page->data[0], &c.effect));
+        }
         p->effects++;
         p->bytes += before - rest.size;
+    }
+    return true;
+}
+
+/* Has the following rows come with the same fetch. */
+static void look_ahead(struct view_local *v, struct decoder row_keys)
+{
+    uint64_t bytes = 0;
+    while (v->is_keeping && row_keys.rest.size > 0 && bytes < PORTION_BYTES) {
+        struct blob *row = NULL;
+        bytes += overlay_get(v, decode_sized(&row_keys), &row) == STATUS_OK ? row->size : 0;
+    }
+}
+
+/* Only the rows show how large the changes are, so the portion may end earlier. */
+static bool read_overlay(struct portion *p)
+{
+    struct view_local *v = &p->shard->apply.view;
+    struct decoder row_keys = decoder_of(buf_bytes(&p->row_keys));
+    p->effects = 0;
+    p->bytes = 0;
+    while (row_keys.rest.size > 0 && !is_full(p)) {
+        struct bytes row_key = decode_sized(&row_keys);
+        struct blob *row = NULL;
+        while (overlay_get(v, row_key, &row) != STATUS_OK) {
+            look_ahead(v, row_keys);
+            if (!view_pause(&v->base)) {
+                return false;
+            }
+        }
+        if (row_key.data[ROW_GENERATION_BYTES] == ROW_KIND_OBJECT &&
+            object_of_row(row, &(struct object){0}) != STATUS_OK) {
+            v->base.ops->damaged(&v->base);
+            return false;
+        }
+        row = blob_ref(row);
+        buf_append(&p->rows, &row, sizeof(struct blob *));
+        p->effects++;
+        p->bytes += row->size;
     }
     return true;
 }
@@ -64,8 +125,10 @@ static bool read_page(struct portion *p, const struct blob *page, uint32_t offse
 static bool read_portion(struct portion *p)
 {
     const struct loading_staged *staged = &p->shard->state.load.progress.staged;
+    bool is_overlaid = overlay_is_visible(&p->shard->state.overlay);
+    uint32_t end = is_overlaid ? staged->changes.count : standby_overlaid_from(p->shard);
     for (uint32_t number = staged->first;
-         number < staged->changes.count && p->page_count < PORTION_PAGES && !is_full(p);
+         number < end && p->page_count < PORTION_PAGES && !is_full(p);
          number++) {
         struct blob *page = standby_get_staged(p->shard, number);
         p->pages[p->page_count++] = page;
@@ -73,7 +136,7 @@ static bool read_portion(struct portion *p)
             return false;
         }
     }
-    return true;
+    return !is_overlaid || read_overlay(p);
 }
 
 /* ---- writing --------------------------------------------------------------------------------- */
@@ -120,6 +183,27 @@ static void write_change(struct shard *s, const struct staged_change *c, enum st
     }
 }
 
+/* An object keeps the version under which clients have already seen it. */
+static void write_overlaid(struct portion *p, struct staged_change *c, enum staged_kind kind)
+{
+    struct shard *s = p->shard;
+    struct effect *e = &c->effect;
+    struct blob **rows = (void *)p->rows.data;
+    const struct blob *row = rows[p->rows_written++];
+    uint64_t operations = s->state.operations;
+    if (e->kind == EFFECT_PAGE) {
+        e->page = blob_bytes(row);
+    } else {
+        enum status status = object_of_row(row, &e->object);
+        ensure(status == STATUS_OK); /* read_overlay has checked it. */
+        overlay_set_versions(&s->state.overlay, &e->object);
+        e->kind = overlay_is_deletion(&e->object) ? EFFECT_DELETE : EFFECT_PUT;
+        s->state.operations = e->object.version - 1;
+    }
+    write_change(s, c, kind);
+    s->state.operations = operations;
+}
+
 static void write_page(struct portion *p, const struct blob *page)
 {
     struct shard *s = p->shard;
@@ -128,7 +212,11 @@ static void write_page(struct portion *p, const struct blob *page)
     struct bytes rest = bytes_from(blob_bytes(page), STAGED_HEADER_BYTES + staged->offset);
     view_select(view, page->data[0]);
     for (struct staged_change c; p->effects > 0 && staged_change_take(&rest, &c); p->effects--) {
-        write_change(s, &c, (enum staged_kind)page->data[1]);
+        if (p->rows.size > 0) {
+            write_overlaid(p, &c, (enum staged_kind)page->data[1]);
+        } else {
+            write_change(s, &c, (enum staged_kind)page->data[1]);
+        }
     }
     staged->offset = rest.size > 0 ? (uint32_t)(page->size - STAGED_HEADER_BYTES - rest.size) : 0;
     if (rest.size == 0) {
@@ -140,27 +228,65 @@ static void write_page(struct portion *p, const struct blob *page)
     }
 }
 
+static void end(struct shard *s)
+{
+    const struct view_local *v = &s->apply.view;
+    ensure((v->databases[DATABASE_STAGED].garbage > 0) == overlay_is_visible(v->overlay));
+    for (uint8_t i = 0; i < DATABASES_STORED; i++) {
+        ensure(overlay_count(v, i, UINT64_MAX) == v->databases[i].keys);
+    }
+    shard_fill_end(s);
+    s->state.load.order.delta.stage = DELTA_IDLE;
+    lock_queue_wake(s);
+}
+
+static void portion_deinit(struct portion *p)
+{
+    struct blob **rows = (void *)p->rows.data;
+    for (size_t i = 0; i < p->rows.size / sizeof(struct blob *); i++) {
+        blob_unref(rows[i]);
+    }
+    for (uint32_t i = 0; i < p->page_count; i++) {
+        blob_unref(p->pages[i]);
+    }
+    buf_deinit(&p->rows);
+    buf_deinit(&p->row_keys);
+}
+
 bool standby_apply(struct shard *s)
 {
     struct loading_state *load = &s->state.load;
-    struct portion p = {.shard = s};
+    struct portion p = {s, .row_keys = buf_empty(BUF_UNBOUNDED), .rows = buf_empty(BUF_UNBOUNDED)};
     bool is_read = read_portion(&p);
     if (is_read && load->order.delta.stage == DELTA_HOLDING) {
         begin(s);
     }
-    for (uint32_t i = 0; i < p.page_count; i++) {
-        if (is_read) {
-            write_page(&p, p.pages[i]);
-        }
-        blob_unref(p.pages[i]);
+    for (uint32_t i = 0; is_read && i < p.page_count && p.effects > 0; i++) {
+        write_page(&p, p.pages[i]);
     }
+    portion_deinit(&p);
     if (is_read && load->progress.staged.first == load->progress.staged.changes.count) {
-        ensure(s->state.databases[DATABASE_STAGED].garbage == 0);
-        load->progress = (struct loading_progress){0};
-        load->order.delta.stage = DELTA_IDLE;
-        lock_queue_wake(s);
+        end(s);
     }
     return is_read;
+}
+
+/* It cannot happen within an entry, whose rows have been fetched without those of the overlay. */
+void standby_end_entry(struct shard *s)
+{
+    if (!overlay_is_visible(&s->state.overlay) &&
+        s->state.load.progress.staged.first == standby_overlaid_from(s)) {
+        reached("standby: an overlay is revealed");
+        overlay_reveal(&s->state.overlay, &s->apply.view);
+        lock_queue_wake(s);
+    }
+}
+
+/* A read waits for the entry before it, so that should not take much longer than its commit. */
+static unsigned portions_per_entry(const struct shard *s)
+{
+    return standby_holds(s) ? ENTRY_PORTIONS
+                            : MIN(1 + s->env->round_trip_ms / PORTION_MS, ENTRY_PORTIONS);
 }
 
 void standby_propose(struct shard *s)
@@ -173,7 +299,7 @@ void standby_propose(struct shard *s)
     struct buf encoded = buf_empty(KIB);
     loading_order_append(&encoded, order);
     struct bytes argument = buf_bytes(&encoded);
-    for (unsigned i = 0; i < ENTRY_PORTIONS; i++) {
+    for (unsigned i = 0; i < portions_per_entry(s); i++) {
         s->delta_proposal = shard_gather_own(s, COMMAND_ID_LOADSTEP, 0, &argument, 1);
     }
     buf_deinit(&encoded);

@@ -6,6 +6,7 @@
  * A patch is checked without the pages that it leaves alone. The stored object has a balance of 0
  * (keyspace/verify.h), so the new row and pages must have the same as those that they replace.
  */
+#include "base/level.h"
 #include "keyspace/pages.h"
 #include "keyspace/string.h"
 #include "keyspace/verify.h"
@@ -15,6 +16,11 @@
 #define UNFIT "ERR the records have a patch that does not fit the standby's object"
 /* A task lets go of the rows that it has looked up once they have this size. */
 #define KEPT_BYTES_MAX (16u * MIB)
+/*
+ * All groups together apply so many bytes of records while reads wait, which spares small deltas an
+ * overlay. The number decides the state after an entry, so it belongs to a level.
+ */
+#define HELD_BYTES_MAX (256u * KIB)
 
 struct staging {
     struct view arrived; /* The verifier reads the pages of a whole object through this. */
@@ -42,6 +48,17 @@ static bool close_page(struct staging *g)
     return page != NULL;
 }
 
+static void append_old(struct buf *out, bool has_old, const struct object *old)
+{
+    struct object head = *old;
+    head.value = (struct bytes){0};
+    buf_append_u8(out, has_old ? (uint8_t)object_size(&head) : 0);
+    if (has_old) {
+        object_encode(&head, encoder_append(out, object_size(&head)).at);
+        buf_append_u32(out, (uint32_t)old->value.size);
+    }
+}
+
 static bool add_effect(struct staging *g, enum staged_kind kind, const struct effect *e)
 {
     const uint8_t header[STAGED_HEADER_BYTES] = {g->owner.key.database, (uint8_t)kind};
@@ -54,14 +71,7 @@ static bool add_effect(struct staging *g, enum staged_kind kind, const struct ef
     if (!effect_write(g->fill->view, &g->page, e)) {
         return false;
     }
-    bool has_old = kind == STAGED_ROWS && g->stored.version != 0;
-    struct object head = g->stored;
-    head.value = (struct bytes){0};
-    buf_append_u8(&g->page, has_old ? (uint8_t)object_size(&head) : 0);
-    if (has_old) {
-        object_encode(&head, encoder_append(&g->page, object_size(&head)).at);
-        buf_append_u32(&g->page, (uint32_t)g->stored.value.size);
-    }
+    append_old(&g->page, kind == STAGED_ROWS && g->stored.version != 0, &g->stored);
     return kind == STAGED_ROWS || close_page(g);
 }
 
@@ -77,6 +87,17 @@ bool staged_change_take(struct bytes *rest, struct staged_change *out)
     }
     *rest = d.rest;
     return !d.has_failed;
+}
+
+struct bytes standby_row_key(struct shard *s, uint8_t database, const struct effect *e)
+{
+    if (e->kind != EFFECT_PAGE) {
+        return shard_row_key(s, database, e->key);
+    }
+    struct keyspace space = shard_keyspace(s, database);
+    buf_clear(&s->row_key, SIZE_MAX);
+    row_key_append_page(&s->row_key, &space, &e->name);
+    return buf_bytes(&s->row_key);
 }
 
 /* Returns the last effect of a staged page. */
@@ -105,6 +126,10 @@ static enum status get_arrived(struct view *view,
     ensure(name->number < staged->taken);
     if (number >= staged->changes.count) {
         page = own[number - staged->changes.count];
+    } else if (number >= standby_overlaid_from(f->shard)) {
+        struct effect e = {EFFECT_PAGE, .name = extent_page(&staged->open, name->number)};
+        struct bytes row_key = standby_row_key(f->shard, g->owner.key.database, &e);
+        return overlay_get(&f->shard->apply.view, row_key, out_page);
     } else {
         enum status status = fill_get_page(f, DATABASE_STAGED, &staged->changes, number, &page);
         if (status != STATUS_OK) {
@@ -337,6 +362,44 @@ static bool take_key(struct staging *g)
     return take_object(g, encoded);
 }
 
+/* ---- writing --------------------------------------------------------------------------------- */
+
+/* An overlay ends as a dropped range, which is no further cost for a delta that flushes. */
+static bool needs_overlay(const struct shard *s, uint64_t more_bytes)
+{
+    const struct loading_state *load = &s->state.load;
+    uint64_t slots = (uint64_t)(s->state.range.end - s->state.range.first);
+    return s->state.level >= LEVEL_STANDBY_READS && loading_is_standby(load) &&
+           (s->state.overlay.staged_pages > 0 || load->order.delta.flushed != 0 ||
+            load->progress.bytes + more_bytes > HELD_BYTES_MAX / SLOT_COUNT * slots);
+}
+
+/* Puts the rows of a staged page into the overlay. Returns a new page that only names them. */
+static struct blob *move_to_overlay(struct staging *g, const struct blob *page)
+{
+    struct shard *s = g->fill->shard;
+    struct view_local *v = &s->apply.view;
+    struct bytes rest = bytes_from(blob_bytes(page), STAGED_HEADER_BYTES);
+    s->state.overlay.slot = s->state.range.first;
+    s->state.overlay.staged_pages++;
+    view_select(&v->base, page->data[0]);
+    buf_clear(&g->page, SIZE_MAX);
+    buf_append(&g->page, page->data, STAGED_HEADER_BYTES);
+    for (struct staged_change c = {0}; staged_change_take(&rest, &c);) {
+        const struct effect *e = &c.effect;
+        if (e->kind == EFFECT_PAGE) {
+            overlay_put_page(v, &e->name, e->page);
+            effect_append(&g->page, &(struct effect){EFFECT_PAGE, .name = e->name});
+        } else {
+            const struct object *new = e->kind == EFFECT_PUT ? &e->object : NULL;
+            overlay_put_object(&s->state.overlay, v, e->key, c.has_old ? &c.old : NULL, new);
+            effect_append(&g->page, &(struct effect){EFFECT_DELETE, .key = e->key});
+        }
+        append_old(&g->page, c.has_old, &c.old);
+    }
+    return blob_copy(buf_bytes(&g->page));
+}
+
 bool standby_stage(struct fill *f, struct bytes records)
 {
     static const struct view_ops ops = {.get_page = get_arrived};
@@ -352,9 +415,11 @@ bool standby_stage(struct fill *f, struct bytes records)
     }
     is_good = is_good && close_page(&g);
     struct blob **pages = (void *)f->pages.data;
-    view_select(f->view, DATABASE_STAGED);
+    bool is_overlaid = needs_overlay(s, records.size);
     for (size_t i = 0; is_good && i < f->pages.size / sizeof(struct blob *); i++) {
-        fill_add_page(s, &f->next.staged.changes, s->state.range.first, blob_ref(pages[i]));
+        struct blob *page = is_overlaid ? move_to_overlay(&g, pages[i]) : blob_ref(pages[i]);
+        view_select(f->view, DATABASE_STAGED);
+        fill_add_page(s, &f->next.staged.changes, s->state.range.first, page);
     }
     blob_unref(g.lent);
     buf_deinit(&g.page);

@@ -1,4 +1,5 @@
 /* This file takes a group through the stages of a delta, and says what clients may do meanwhile. */
+#include "base/level.h"
 #include "shard/standby/standby.h"
 #include "shard/txn/internal.h"
 
@@ -91,13 +92,19 @@ void standby_recovered(struct shard *s)
 
 /* ---- clients --------------------------------------------------------------------------------- */
 
+static bool is_cut(const struct command *command)
+{
+    return COMMAND_ID_IS_CUT(command->id);
+}
+
 /* A backup's cut goes through the log, but only reads. */
 static bool is_write(const struct command *command)
 {
-    return (command->flags & COMMAND_WRITE) != 0 && !COMMAND_ID_IS_CUT(command->id);
+    return (command->flags & COMMAND_WRITE) != 0 && !is_cut(command);
 }
 
-static bool writes(struct txn_work work)
+/* Effects pass for any command. */
+static bool has_command(struct txn_work work, bool (*is_wanted)(const struct command *command))
 {
     struct entry_reader reader;
     struct entry_command c;
@@ -106,26 +113,44 @@ static bool writes(struct txn_work work)
     }
     entry_reader_of(work.body, &reader);
     for (uint32_t i = 0; i < work.command_count && entry_skip(&reader, &c) == STATUS_OK; i++) {
-        if (is_write(command_by_id(c.id))) {
+        if (is_wanted(command_by_id(c.id))) {
             return true;
         }
     }
     return false;
 }
 
+/* A cut would freeze the rows without the overlay. */
+bool standby_may_vote(const struct shard *s, const struct txn_work *work)
+{
+    return overlay_is_visible(&s->state.overlay) && !has_command(*work, is_cut);
+}
+
+/* With a single group, a transaction that lists keys is an EXEC in the log. */
+static bool is_reading_exec(const struct shard *s, const struct command *command)
+{
+    if (command->id != COMMAND_ID_EXEC || s->state.level < LEVEL_STANDBY_READS) {
+        return false;
+    }
+    struct txn_work work = shard_work_in(s->args.list[1]);
+    return !has_command(work, is_write) && !has_command(work, is_cut);
+}
+
 /* A script is refused only the commands that write, and reads may vote and reserve (TXN-14). */
 const char *standby_refusal(const struct shard *s, const struct command *command)
 {
     if (command->id == COMMAND_ID_TXNPREPARE) {
-        return writes(shard_work_in(s->args.list[1])) ? LOAD_READ_ONLY : NULL;
+        return has_command(shard_work_in(s->args.list[1]), is_write) ? LOAD_READ_ONLY : NULL;
     }
     if (command->id == COMMAND_ID_SCRIPTRUN || command->id == COMMAND_ID_TXNRESERVE ||
         command->id == COMMAND_ID_TXNRENEW) {
         return NULL;
     }
-    if (is_write(command) || command->argument == ARGUMENT_LOCKS) {
+    if ((is_write(command) && !is_reading_exec(s, command)) ||
+        command->argument == ARGUMENT_LOCKS) {
         return LOAD_READ_ONLY;
     }
     /* Only a cut, or a read that stands among writes in the log, cannot wait. */
-    return standby_holds(s) ? "TRYAGAIN the standby is applying a delta" : NULL;
+    bool is_early = standby_holds(s) || (is_cut(command) && standby_is_applying(s));
+    return is_early ? "TRYAGAIN the standby is applying a delta" : NULL;
 }

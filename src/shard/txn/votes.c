@@ -9,6 +9,7 @@
 #include "protocol/error_texts.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
+#include "shard/standby/standby.h"
 #include "shard/txn/parts.h"
 
 /* ---- answers --------------------------------------------------------------------------------- */
@@ -385,7 +386,7 @@ static enum status compute_vote(struct shard *s, struct vote *v, uint64_t seed)
         reached("shard: a PREPARE does not overtake what waits");
         return give_no(s, v, TXN_STATE_NO_CONFLICT, (struct bytes){0});
     }
-    if (loading_has_decided_delta(&s->state.load)) {
+    if (loading_has_decided_delta(&s->state.load) && !standby_may_vote(s, v->work)) {
         return give_no(s, v, TXN_STATE_NO_CONFLICT, (struct bytes){0}); /* STANDBY-3 */
     }
     struct txn_id head = txn_head_of(&v->work->id, v->work->piece);

@@ -107,14 +107,20 @@ static void stage_singly(struct shard_world *w, const struct buf *records)
     }
 }
 
-static void commit(struct shard_world *w)
+static void await_delta(struct shard_world *w)
 {
-    CHECK_EQ(tell(w, DELTA_HOLDING), DELTA_HOLDING);
-    (void)tell(w, DELTA_APPLYING);
+    w->shard->delta_proposal = 0;
     for (unsigned i = 0; loading_has_decided_delta(&w->shard->state.load); i++) {
         CHECK(i < TIMEOUT_MS);
         tick(w);
     }
+}
+
+static void commit(struct shard_world *w)
+{
+    CHECK_EQ(tell(w, DELTA_HOLDING), DELTA_HOLDING);
+    (void)tell(w, DELTA_APPLYING);
+    await_delta(w);
 }
 
 /* The standby is at the earlier moment, and stages a delta. */
@@ -295,5 +301,114 @@ TEST(a_missed_decision_is_a_gap_until_all_is_replaced)
         commit(w);
         CHECK_EQ(w->shard->state.load.has_gap, i == 0);
     }
+    stop_all();
+}
+
+/* ---- the overlay ----------------------------------------------------------------------------- */
+
+/* A delta that flushes any database has an overlay, however small it is. */
+static struct shard_world *start_overlay(unsigned misses, uint32_t flushed)
+{
+    struct shard_world *w = start_standby(misses);
+    shard_raise_level(w->shard, LEVEL_STANDBY_READS);
+    world_settle(w);
+    order.delta.flushed = flushed;
+    (void)tell(w, DELTA_STAGING);
+    return w;
+}
+
+/* Afterwards the leader applies no portion by itself. */
+static void reveal(struct shard_world *w)
+{
+    w->shard->delta_proposal = UINT64_MAX;
+    CHECK_EQ(tell(w, DELTA_HOLDING), DELTA_HOLDING);
+    while (!overlay_is_visible(&w->shard->state.overlay)) {
+        CHECK_EQ(tell(w, DELTA_APPLYING), DELTA_APPLYING);
+    }
+    world_push_out(w);
+}
+
+static struct buf reply_to(struct shard_world *w, const char *command)
+{
+    struct ask a;
+    ask(w, &a, command);
+    await(w, &a);
+    CHECK(a.reply.data[0] != '-');
+    return a.reply;
+}
+
+TEST(an_overlay_shows_what_its_delta_will_leave)
+{
+    static const char *const reads[] = {"DUMP k", "OBJECT VERSION k", "DBSIZE", "SCAN 0"};
+    for (unsigned i = 0; i < 3 * SAMPLE_COUNT; i++) {
+        struct buf early[COUNT_OF(reads)];
+        make_moments(&samples[i / 3], ELEMENTS, changes[i / 3]);
+        struct shard_world *w = start_overlay(700, i % 3 == 2 ? LOAD_FLUSHES_ALL : 2);
+        w->shard->options.step_work = WORK_PAGE;
+        CHECK_EQ(stage_all(w, &later), 'O');
+        (void)tell(w, DELTA_STAGING);
+        stage_singly(w, i % 3 == 0 ? &patch : &later);
+        CHECK(shard_audit_pages(w->shard));
+        check_has(w, &earlier);
+        reveal(w);
+        for (size_t r = 0; r < COUNT_OF(reads); r++) {
+            early[r] = reply_to(w, reads[r]);
+        }
+        check_has(w, &later);
+        await_delta(w);
+        for (size_t r = 0; r < COUNT_OF(reads); r++) {
+            struct buf late = reply_to(w, reads[r]);
+            CHECK_BYTES(buf_bytes(&early[r]), buf_bytes(&late));
+            buf_deinit(&early[r]);
+            buf_deinit(&late);
+        }
+        check_has(w, &later);
+        finish(w, LOAD_ENDED);
+        CHECK(shard_audit_bytes(w->shard, &(uint64_t){0}));
+        stop_all();
+    }
+}
+
+TEST(reads_scripts_and_votes_go_on_between_the_portions_of_an_overlay)
+{
+    make_moments(&samples[0], 80, "RPUSH k _ _ _ _ _ _ _ _ _ _");
+    struct shard_world *w = start_overlay(300, 0);
+    uint32_t portions = 0;
+    stage_singly(w, &patch);
+    CHECK(w->shard->state.overlay.staged_pages <
+          w->shard->state.load.progress.staged.changes.count);
+    reveal(w);
+    do {
+        expect(w, "LLEN k", ":806\r\n");
+        expect_script(w, "return #redis.call('LRANGE', KEYS[1], 0, -1)", "1 k", ":806\r\n");
+        tick(w);
+        check_prepare(w, ++portions, "LLEN k", TXN_STATE_YES, ":806\r\n");
+        check_order(w, COMMAND_ID_TXNCOMMIT, portions, 0, TXN_STATE_COMMITTED);
+        check_has(w, &later);
+        CHECK(shard_audit_pages(w->shard));
+    } while (tell(w, DELTA_APPLYING) == DELTA_APPLYING);
+    CHECK(portions > 1);
+    check_has(w, &later);
+    finish(w, LOAD_ENDED);
+    stop_all();
+}
+
+TEST(an_overlay_hides_a_deleted_key)
+{
+    make_moments(&samples[0], 1, changes[0]);
+    buf_clear(&patch, 0);
+    backup_record_append(&patch,
+                         &(struct backup_record){BACKUP_DELETED, .key.name = bytes_of_text("k")});
+    struct shard_world *w = start_overlay(700, 2);
+    CHECK_EQ(stage_all(w, &patch), 'O');
+    expect(w, "DBSIZE", ":1\r\n");
+    reveal(w);
+    for (unsigned i = 0; i < 2; i++) {
+        expect(w, "EXISTS k", ":0\r\n");
+        expect(w, "DBSIZE", ":0\r\n");
+        expect_script(w, "return redis.call('LLEN', KEYS[1])", "1 k", ":0\r\n");
+        await_delta(w);
+    }
+    finish(w, LOAD_ENDED);
     stop_all();
 }
