@@ -4,7 +4,9 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "backup/timestamp.h"
 #include "command/monitor_text.h"
+#include "rescue/standby.h"
 
 static void append_time(uint64_t time_ms, struct buf *out)
 {
@@ -93,6 +95,47 @@ static bool append_copies(const struct rescue *r, struct buf *out)
     return are_all_whole;
 }
 
+/* A gap is a delta that a recovery has lost. Copies that are of no standby may have later writes.
+ */
+static void append_moments(const struct choice *c, struct buf *out)
+{
+    const struct loading_delta *first = NULL;
+    struct buf list = buf_empty(BUF_UNBOUNDED);
+    bool is_torn = false;
+    for (struct slot_range slots = {0}; choice_next(c, &slots);) {
+        const struct node_copy *copy = c->of_slot[slots.first];
+        if (copy == NULL) {
+            continue;
+        }
+        const struct loading_delta *at = rescue_standby_moment(c, copy);
+        bool has_gap = shard_rescue_state(copy->shard)->load.has_gap;
+        if (first == NULL) {
+            first = at;
+        }
+        is_torn |= at == NULL || has_gap || at->decided != first->decided ||
+                   at->moment.time_ms != first->moment.time_ms;
+        buf_printf(&list,
+                   "  slots %u-%u: %s%s\n",
+                   (unsigned)slots.first,
+                   slots.end - 1u,
+                   at != NULL ? timestamp_text(at->moment.time_ms).text
+                              : "the cluster's own writes",
+                   has_gap ? ", but without an earlier delta" : "");
+    }
+    if (first != NULL && is_torn) {
+        buf_append_text(out,
+                        "\nThe cluster was a standby. These copies are not of one moment of its "
+                        "source, so any\ntransaction between their moments may be torn:\n");
+        buf_append_bytes(out, buf_bytes(&list));
+    } else if (first != NULL) {
+        buf_printf(out,
+                   "\nThe cluster was a standby. These copies have the moment %s of its "
+                   "source,\nand none of that cluster's later writes.\n",
+                   timestamp_text(first->moment.time_ms).text);
+    }
+    buf_deinit(&list);
+}
+
 static void append_doubt(const struct ledger_row *row, struct verdict verdict, struct buf *out)
 {
     static const char *const texts[][2] = {
@@ -173,6 +216,7 @@ void rescue_report(const struct rescue *r, const struct backup_counts *counts)
     if (r->choice.has_gaps) {
         buf_append_text(&text, "Finished ones that also wrote to missing slots are not listed.\n");
     }
+    append_moments(&r->choice, &text);
     buf_printf(&text,
                "\nRescued %s. Writes that were never acknowledged may be among them.\n"
                "Keep the old nodes stopped, start a new cluster on empty directories, and fill it "

@@ -85,8 +85,10 @@ static enum status rescue_group(struct node *node,
 /* In the other phases of a load, a group has all of its data, or only what clients have written. */
 static bool is_half_loaded(const struct shard *s)
 {
-    enum loading_phase phase = shard_rescue_state(s)->load.order.phase;
-    return phase == LOAD_LOADING || phase == LOAD_ENDING || phase == LOAD_ABORTING;
+    const struct loading_state *load = &shard_rescue_state(s)->load;
+    enum loading_phase phase = load->order.phase;
+    return !loading_is_standby(load) &&
+           (phase == LOAD_LOADING || phase == LOAD_ENDING || phase == LOAD_ABORTING);
 }
 
 static bool serves_tree(const struct shard *s)

@@ -6,6 +6,7 @@ rescue_lib = static_library(
         'inert_env.c',
         'ledger.c',
         'rescue.c',
+        'standby.c',
         'verdict.c',
     ),
     include_directories: root_inc,

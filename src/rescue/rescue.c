@@ -3,6 +3,7 @@
 #include "base/endian.h"
 #include "base/mem.h"
 #include "rescue/catalog.h"
+#include "rescue/standby.h"
 
 #define DAMAGE_HINT "leave this directory out, or restore a backup"
 
@@ -114,6 +115,7 @@ static enum status include(struct rescue *r,
     struct backup_manifest *m = &r->manifest;
     const struct group_state *state = shard_rescue_state(copy->shard);
     enum status s = ledger_settle(&r->ledger, copy, error);
+    s = s == STATUS_OK ? rescue_standby_settle(&r->choice, copy, error) : s;
     if (s == STATUS_OK && m->range_count == LIMIT_GROUPS) {
         s = error_set(error, STATUS_CORRUPT, "its groups do not fit those of the other survivors");
     }

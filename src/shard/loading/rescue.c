@@ -27,13 +27,27 @@ enum status shard_rescue_apply_tail(struct shard *s, struct error *error)
 }
 
 /* The entry has no stamp, so group time stays where the log has left it. */
-static void encode_outcome(const struct txn_id *head, enum command_id id, struct buf *entry)
+static void encode_entry(const struct shard *s,
+                         enum command_id id,
+                         struct bytes argument,
+                         struct buf *entry)
 {
     const struct command *command = command_by_id((uint16_t)id);
     struct entry_command c = {.id = (uint16_t)command->id,
                               .semantics = command->semantics,
                               .resp = 2,
+                              .range_version = s->state.range_version,
                               .arg_count = 1};
+    entry_start(entry);
+    entry_append(entry, &c, &argument);
+    entry_finish(entry->data, &(struct entry_header){.count = 1});
+}
+
+static void encode_outcome(const struct shard *s,
+                           const struct txn_id *head,
+                           enum command_id id,
+                           struct buf *entry)
+{
     struct buf order = buf_empty(KIB);
     static const uint8_t nobody[TXN_ID_BYTES];
     txn_order_append(
@@ -41,10 +55,7 @@ static void encode_outcome(const struct txn_id *head, enum command_id id, struct
         &(struct txn_order){.id = *head,
                             .detail =
                                 bytes_of(nobody, id == COMMAND_ID_TXNEXECUTE ? sizeof nobody : 0)});
-    struct bytes argument = buf_bytes(&order);
-    entry_start(entry);
-    entry_append(entry, &c, &argument);
-    entry_finish(entry->data, &(struct entry_header){.count = 1});
+    encode_entry(s, id, buf_bytes(&order), entry);
     buf_deinit(&order);
 }
 
@@ -62,7 +73,8 @@ enum status shard_rescue_settle(struct shard *s,
     bool is_sequenced = participant_find(votes, head, &record) && record.work.size > 0;
     enum command_id commit = is_sequenced ? COMMAND_ID_TXNEXECUTE : COMMAND_ID_TXNCOMMIT;
     /* Without a yes on the head, some of the pieces may be missing too (PIECE-1). */
-    encode_outcome(head,
+    encode_outcome(s,
+                   head,
                    state == TXN_STATE_COMMITTED || (is_commit && state == TXN_STATE_YES)
                        ? commit
                        : COMMAND_ID_TXNABORT,
@@ -75,6 +87,26 @@ enum status shard_rescue_settle(struct shard *s,
         ensure(status != STATUS_OK || participant_prepared_count(votes) < prepared);
     }
     buf_deinit(&entry);
+    return status;
+}
+
+enum status shard_rescue_finish_delta(struct shard *s, struct error *error)
+{
+    enum status status = STATUS_OK;
+    ensure(s->options.group != 0 && participant_prepared_count(s->state.participant) == 0);
+    while (status == STATUS_OK && loading_has_decided_delta(&s->state.load)) {
+        struct loading_order order = s->state.load.order;
+        struct buf argument = buf_empty(BUF_UNBOUNDED);
+        struct buf entry = buf_empty(BUF_UNBOUNDED);
+        ensure(order.phase == LOAD_LOADING && !loading_is_demoting(&s->state.load));
+        order.delta.stage = order.delta.stage == DELTA_DRAINING ? DELTA_HOLDING : DELTA_APPLYING;
+        loading_order_append(&argument, &order);
+        encode_entry(s, COMMAND_ID_LOADSTEP, buf_bytes(&argument), &entry);
+        replica_rescue_append(s->replica, buf_bytes(&entry));
+        status = shard_rescue_apply_tail(s, error);
+        buf_deinit(&entry);
+        buf_deinit(&argument);
+    }
     return status;
 }
 

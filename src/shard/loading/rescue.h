@@ -14,6 +14,8 @@ MUST_CHECK enum status shard_rescue_settle(struct shard *s,
                                            const struct txn_id *head,
                                            bool is_commit,
                                            struct error *error);
+/* Applies the rest of a standby's decided delta. No transaction may be prepared. */
+MUST_CHECK enum status shard_rescue_finish_delta(struct shard *s, struct error *error);
 /* Returns true if the sequencer names a predecessor of the transaction that is still prepared. */
 bool shard_rescue_must_wait(const struct shard *s,
                             const struct shard *sequencer,
