@@ -29,6 +29,11 @@ const struct command command_table_changes[] = {
     {0},
 };
 
+const struct command *changes_read_command(void)
+{
+    return &command_table_changes[1];
+}
+
 static enum command_result position_run(struct command_call *call)
 {
     *call->query = (struct changes_query){0};

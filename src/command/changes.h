@@ -15,4 +15,7 @@ struct changes_query {
     bool wants_whole;
 };
 
+/* Returns the row of CHANGES.READ. */
+const struct command *changes_read_command(void);
+
 #endif

@@ -4,6 +4,8 @@
 
 #include "acl/rights.h"
 #include "base/codec.h"
+#include "base/crc.h"
+#include "base/omap.h"
 #include "command/admin/admin.h"
 #include "command/admin/client_audit.h"
 #include "command/admin/flush_rights.h"
@@ -161,6 +163,52 @@ bool rights_allow_reading(struct bytes rights,
     }
     *steps += q.steps;
     return is_allowed;
+}
+
+/* Adds the patterns that may match keys with the prefix. Returns true if one matches them all. */
+static bool add_readable(const struct selector *s, struct bytes prefix, struct omap *patterns)
+{
+    static const char special[] = {'*', '?', '[', '\\'};
+    bool has_all = selector_has_all_keys(s, KEY_READ);
+    struct bytes word;
+    for (struct bytes rest = s->keys; !has_all && rights_split(&rest, ' ', &word);) {
+        if (word.size == 0 || (word.data[0] & KEY_READ) == 0) {
+            continue;
+        }
+        struct bytes pattern = bytes_from(word, 1);
+        struct bytes head = bytes_of(pattern.data, 0);
+        while (head.size < pattern.size &&
+               memchr(special, pattern.data[head.size], sizeof special) == NULL) {
+            head.size++;
+        }
+        if (bytes_has_prefix(prefix, head) || bytes_has_prefix(head, prefix)) {
+            has_all =
+                head.size <= prefix.size && bytes_equal_text(bytes_from(pattern, head.size), "*");
+            omap_put(patterns, pattern, NULL);
+        }
+    }
+    return has_all;
+}
+
+uint32_t rights_sum_readable(struct bytes rights,
+                             const struct command *command,
+                             struct bytes prefix)
+{
+    struct question q = {.command = command, .arg_count = 1};
+    struct omap patterns = {0};
+    struct selector s;
+    bool has_all = false;
+    while (!has_all && rights_next_selector(&rights, &s)) {
+        has_all = has_command(&s, &q) && add_readable(&s, prefix, &patterns);
+    }
+    uint32_t sum = crc32c(has_all, prefix.data, prefix.size);
+    if (!has_all) {
+        omap_each(item, &patterns) {
+            sum = crc32c(crc32c(sum, " ", 1), item.key.data, item.key.size);
+        }
+    }
+    omap_deinit(&patterns);
+    return sum;
 }
 
 bool rights_allow_all_keys(struct bytes rights, unsigned uses)

@@ -25,6 +25,13 @@ bool rights_allow_reading(struct bytes rights,
                           const struct command *command,
                           struct bytes key,
                           uint64_t *steps);
+/*
+ * Returns a checksum of the prefix, and of all that decides which keys with it rights_allow_reading
+ * allows. Clients store it in their positions, so it must never change.
+ */
+uint32_t rights_sum_readable(struct bytes rights,
+                             const struct command *command,
+                             struct bytes prefix);
 /* Returns whether the rights include KEY_READ or KEY_WRITE for every key. */
 bool rights_allow_all_keys(struct bytes rights, unsigned uses);
 #define RIGHTS_NEED_ALL_KEYS                                                                       \

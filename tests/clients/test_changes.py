@@ -194,10 +194,39 @@ def test_a_user_gets_only_the_keys_that_it_may_read(cluster):
         admin.call("ACL", "SETUSER", "reader", "resetkeys")
         admin.call("SET", "own:2", 1)
         check_eq(c.read()[:3], [position, 0, []], "the reply after the loss of the keys")
-        block(c, admin, position)
+        check_error(c.call("CHANGES.READ", position, "BLOCK", 0), "GONE")
+        block(c, admin, c.call("CHANGES.POSITION"))
         admin.call("ACL", "SETUSER", "reader", "-changes.read")
         check_error(c.read(), "NOPERM")
         admin.call("ACL", "DELUSER", "reader")
+
+
+def test_other_rights_never_leave_a_silent_gap(cluster):
+    def read(rules, position, *options, user="reader"):
+        admin.call("ACL", "SETUSER", user, "reset", "on", "nopass", *rules.split())
+        with next(nodes).client() as c:
+            c.call("AUTH", user, "secret")
+            return c.call("CHANGES.READ", position, *options)
+
+    nodes, usual = itertools.cycle(cluster.nodes), "+@read ~a:* ~b:*"
+    with cluster.nodes[0].client() as admin:
+        handed_over = turn_on(admin)
+        # Version 0.3.0 gave out positions without the 21 letters about the rights.
+        position = read(usual, handed_over[21:])[0]
+        prefixed = read(usual, handed_over, "PREFIX", "a:")[0]
+        admin.call("SET", "a:1", 1)
+        for keys in "", "~b:*", "%W~a:* ~b:*", "~b:* (+get ~a:*)", "~a:? ~b:*":
+            check_error(read(f"+@read {keys}", position), "GONE")
+            check_error(read(f"+@read {keys}", prefixed, "PREFIX", "a:"), "GONE")
+        for keys in "~a:*", "~a* ~c:*", "allkeys":
+            check_error(read(f"+@read {keys}", position), "GONE")
+            reply = read(f"+@read {keys}", prefixed, "PREFIX", "a:", "BLOCK", 0)
+            check_eq(reply[2][0][2], b"a:1", f"the change under {keys}")
+        check_error(read("+@read", position, user="other"), "GONE")
+        for rules in usual, "+@all &* %W~c:* %R~b:* (+changes.read ~a:* ~b:*)":
+            reply = read(rules, position, "BLOCK", 0, user="other")
+            check_eq(reply[2][0][2], b"a:1", f"the change under {rules}")
+        admin.call("ACL", "DELUSER", "reader", "other")
 
 
 def test_a_wait_ends_like_that_of_other_commands(cluster):

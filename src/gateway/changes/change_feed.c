@@ -100,6 +100,7 @@ struct feed_reader *change_feed_submit(struct change_feed *f, const struct feed_
     }
     struct feed_reader *r = reader_create(f, request);
     r->position = position;
+    feed_take_scope(r);
     r->legs = mem_alloc_zero((position.at.last + 1) * sizeof r->legs[0]);
     for (uint32_t group = 1; group <= position.at.last; group++) {
         r->legs[group].is_used = r->legs[group].is_due = position.at.points[group].offset > 0;

@@ -35,6 +35,8 @@ struct feed_request {
     struct changes_query query;
     const struct command *command;
     struct bytes rights; /* of the user; interrupt the reader when they change (FEED-6) */
+    struct bytes user;   /* its name, which is not kept */
+    unsigned level;      /* that all nodes have confirmed */
     uint8_t resp;
     struct buf *reply;
     void (*done)(void *owner); /* Only change_feed_flush calls this. The reader is gone by then. */

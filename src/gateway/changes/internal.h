@@ -70,6 +70,7 @@ struct feed_reader {
     uint64_t memory;
     const char *error; /* with is_interrupted */
     bool is_interrupted;
+    bool has_other_rights; /* than its position was given out under */
     bool is_resting;
     bool has_answer;
     bool has_fresh_target; /* That cut was begun after the command. */
@@ -175,6 +176,8 @@ void feed_abandon_call(struct feed_leg *leg);
 void feed_call_destroy(struct feed_call *c);
 
 /* replies.c */
+/* Compares the scope of the position with the request's, and replaces it by that (FEED-9). */
+void feed_take_scope(struct feed_reader *r);
 /* Adds the change to the reply if the user may see it. Returns false if there is no room. */
 MUST_CHECK bool feed_add_change(struct feed_reader *r, const struct history_record *record);
 /* Returns how many legs are not current. */

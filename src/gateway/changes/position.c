@@ -1,10 +1,18 @@
-/* The text is a letter, the points, and perhaps a dot and the target. It fits into a URL. */
+/*
+ * The text is a letter, the points, and perhaps a dot and the target. Another letter and the scope
+ * may precede that. It fits into a URL.
+ */
 #include "gateway/changes/position.h"
 
 #include <limits.h>
 
+#include "base/crc.h"
+
 #define MARK_WHOLE 'w'
 #define MARK_PARTIAL 'p'
+#define MARK_SCOPE 's'
+/* These have the three fields, and three bytes of their checksum. */
+#define SCOPE_DIGITS 20u
 #define SEPARATOR '.'
 #define DIGIT_BITS 6u
 #define DIGIT_COUNT (1u << DIGIT_BITS)
@@ -13,12 +21,10 @@
 /* These are the digits of base64url. */
 static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
-static void append_points(struct buf *out, const struct history_position *points)
+static void append_digits(struct buf *out, struct bytes bytes)
 {
-    struct buf bytes = buf_empty(BUF_UNBOUNDED);
     uint32_t pending = 0;
     unsigned bits = 0;
-    history_position_append(&bytes, points);
     for (size_t i = 0; i < bytes.size; i++) {
         pending = pending << CHAR_BIT | bytes.data[i];
         for (bits += CHAR_BIT; bits >= DIGIT_BITS; bits -= DIGIT_BITS) {
@@ -28,12 +34,10 @@ static void append_points(struct buf *out, const struct history_position *points
     if (bits > 0) {
         buf_append(out, &digits[(pending << (DIGIT_BITS - bits)) % DIGIT_COUNT], 1);
     }
-    buf_deinit(&bytes);
 }
 
-static bool read_points(struct bytes text, struct history_position *out)
+static bool read_digits(struct bytes text, struct buf *out)
 {
-    struct buf bytes = buf_empty(BUF_UNBOUNDED);
     uint32_t pending = 0;
     unsigned bits = 0;
     size_t i = 0;
@@ -46,16 +50,60 @@ static bool read_points(struct bytes text, struct history_position *out)
         bits += DIGIT_BITS;
         if (bits >= CHAR_BIT) {
             bits -= CHAR_BIT;
-            buf_append_u8(&bytes, (uint8_t)(pending >> bits));
+            buf_append_u8(out, (uint8_t)(pending >> bits));
         }
     }
-    bool is_good = i == text.size && history_position_read(buf_bytes(&bytes), out);
+    return i == text.size;
+}
+
+static void append_scope(struct buf *out, const struct feed_scope *scope)
+{
+    struct buf bytes = buf_empty(BUF_UNBOUNDED);
+    buf_append_u32(&bytes, scope->keys);
+    buf_append_u32(&bytes, scope->prefixed);
+    buf_append_u32(&bytes, scope->taker);
+    buf_append_u32(&bytes, crc32c(0, bytes.data, bytes.size));
+    append_digits(out, bytes_of(bytes.data, SCOPE_DIGITS * DIGIT_BITS / CHAR_BIT));
+    buf_deinit(&bytes);
+}
+
+static bool read_scope(struct bytes text, struct feed_scope *out)
+{
+    struct buf bytes = buf_empty(BUF_UNBOUNDED);
+    bool is_good = read_digits(text, &bytes);
+    struct decoder d = decoder_of(buf_bytes(&bytes));
+    out->keys = decode_u32(&d);
+    out->prefixed = decode_u32(&d);
+    out->taker = decode_u32(&d);
+    buf_clear(&bytes, SIZE_MAX);
+    append_scope(&bytes, out);
+    is_good = is_good && bytes_equal(buf_bytes(&bytes), text);
+    buf_deinit(&bytes);
+    return is_good;
+}
+
+static void append_points(struct buf *out, const struct history_position *points)
+{
+    struct buf bytes = buf_empty(BUF_UNBOUNDED);
+    history_position_append(&bytes, points);
+    append_digits(out, buf_bytes(&bytes));
+    buf_deinit(&bytes);
+}
+
+static bool read_points(struct bytes text, struct history_position *out)
+{
+    struct buf bytes = buf_empty(BUF_UNBOUNDED);
+    bool is_good = read_digits(text, &bytes) && history_position_read(buf_bytes(&bytes), out);
     buf_deinit(&bytes);
     return is_good;
 }
 
 void feed_position_append(struct buf *out, const struct feed_position *p)
 {
+    if (p->has_scope) {
+        buf_append_u8(out, MARK_SCOPE);
+        append_scope(out, &p->scope);
+    }
     buf_append_u8(out, p->is_whole ? MARK_WHOLE : MARK_PARTIAL);
     append_points(out, &p->at);
     if (p->target.last > 0) {
@@ -66,7 +114,14 @@ void feed_position_append(struct buf *out, const struct feed_position *p)
 
 bool feed_position_read(struct bytes text, struct feed_position *out)
 {
-    *out = (struct feed_position){0};
+    *out =
+        (struct feed_position){.has_scope = text.size > SCOPE_DIGITS && text.data[0] == MARK_SCOPE};
+    if (out->has_scope) {
+        if (!read_scope(bytes_of(text.data + 1, SCOPE_DIGITS), &out->scope)) {
+            return false;
+        }
+        text = bytes_from(text, 1 + SCOPE_DIGITS);
+    }
     if (text.size == 0 || text.size > TEXT_BYTES_MAX ||
         (text.data[0] != MARK_WHOLE && text.data[0] != MARK_PARTIAL)) {
         return false;

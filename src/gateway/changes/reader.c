@@ -212,6 +212,11 @@ bool feed_advance(struct feed_reader *r)
                          "executed");
         return true;
     }
+    if (r->has_other_rights) {
+        resp_write_error(r->request.reply,
+                         "GONE this position was given out under the right to read other keys");
+        return true;
+    }
     if (r->awaited > 0 && now_us < r->round_end_us && !is_out_of_time(r)) {
         return await_round(r);
     }

@@ -2,6 +2,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/crc.h"
+#include "base/level.h"
 #include "command/rights.h"
 #include "gateway/changes/internal.h"
 #include "keyspace/type.h"
@@ -43,6 +45,25 @@ static void write_change(struct buf *out, const struct history_record *record, u
     } else {
         resp_write_null(out, resp);
     }
+}
+
+/* One user may take a position for another. It has passed no change, so the first read binds it. */
+void feed_take_scope(struct feed_reader *r)
+{
+    struct feed_request *q = &r->request;
+    struct feed_position *p = &r->position;
+    uint32_t user = crc32c(0, q->user.data, q->user.size) | 1u;
+    struct feed_scope now = {
+        .keys = rights_sum_readable(q->rights, changes_read_command(), (struct bytes){0}),
+        .prefixed = rights_sum_readable(q->rights, changes_read_command(), q->query.prefix),
+        .taker = feed_wants_only_position(r) ? user : 0,
+    };
+    bool is_bound = p->has_scope && (p->scope.taker == 0 || p->scope.taker == user);
+    r->has_other_rights =
+        is_bound && p->scope.keys != now.keys && p->scope.prefixed != now.prefixed;
+    p->has_scope |= q->level >= LEVEL_SHARED_HISTORY;
+    p->scope = now;
+    q->user = (struct bytes){0};
 }
 
 bool feed_add_change(struct feed_reader *r, const struct history_record *record)

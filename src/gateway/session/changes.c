@@ -26,6 +26,8 @@ void session_read_changes(struct session_request *r, const struct txn_command *c
     struct feed_request request = {
         .command = c->command,
         .rights = buf_bytes(&session->client.user->rights),
+        .user = buf_bytes(&session->client.user->name),
+        .level = session->server->level,
         .resp = session->client.resp,
         .reply = &r->reply,
         .done = on_done,
