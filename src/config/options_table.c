@@ -291,7 +291,7 @@ const struct option options_server_table[] = {
              "node's last start"},
     {"--history-size", "SIZE", OPTION_BYTES, offsetof(struct options, history_size),
      .min = KIB, .fallback = "1gb", .topic = OPTION_TOPIC_HISTORY,
-     .help = "limit for one copy of the history, which the groups share by their slots. A change\n"
+     .help = "limit for one copy of the history, whose oldest changes go first. A change\n"
              "takes 11 bytes and its key. It does not count towards --maxmemory"},
     {"--history-value-bytes", "SIZE", OPTION_BYTES, offsetof(struct options, history_value_bytes),
      .may_be_zero = true, .max = LIMIT_HISTORY_VALUE_BYTES, .fallback = "0",

@@ -94,6 +94,7 @@ bool group_usage_equal(const struct group_usage *a, const struct group_usage *b)
            a->range.end == b->range.end && a->evictable == b->evictable && a->keys == b->keys &&
            a->leaving == b->leaving && a->evicted == b->evicted && a->rank_low == b->rank_low &&
            a->rank_median == b->rank_median && a->can_evict == b->can_evict &&
+           memcmp(&a->history, &b->history, sizeof a->history) == 0 &&
            a->settings_version == b->settings_version;
 }
 

@@ -23,6 +23,14 @@
 /* A group that has yet to sample its keys has this rank. */
 #define CENSUS_RANK_UNKNOWN INT64_MIN
 
+#define HISTORY_SLICES 8u
+
+/* This is all zeros for an empty history, and below LEVEL_SHARED_HISTORY. */
+struct history_usage {
+    uint64_t bytes;
+    uint64_t written_ms[HISTORY_SLICES]; /* Each equal slice of them was written by this time. */
+};
+
 /* A leader says this about its group. */
 struct group_usage {
     uint64_t term;
@@ -37,6 +45,7 @@ struct group_usage {
     int64_t rank_low;
     int64_t rank_median;
     bool can_evict;
+    struct history_usage history;
 };
 
 struct census_group {

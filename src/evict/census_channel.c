@@ -8,6 +8,8 @@
 #include "base/mem.h"
 
 #define RECORD_BYTES 80u
+#define RECORD_LEADS 1u
+#define RECORD_HAS_HISTORY 2u /* That follows the record. */
 /* All leaders together keep quiet about changes up to this fraction of the limit. */
 #define UNTOLD_PART 256u
 /* Those wait this long for each leader, so a node gets no more of them in a large cluster. */
@@ -36,9 +38,12 @@ struct census_channel {
 
 static void record_append(struct buf *out, const struct record *r)
 {
+    const struct history_usage *history = &r->usage.history;
     struct encoder e = encoder_append(out, RECORD_BYTES);
     encode_u16(&e, r->group);
-    encode_u8(&e, r->leads);
+    encode_u8(
+        &e,
+        (uint8_t)((r->leads ? RECORD_LEADS : 0) | (history->bytes > 0 ? RECORD_HAS_HISTORY : 0)));
     encode_u8(&e, r->usage.can_evict);
     encode_u16(&e, r->usage.range.first);
     encode_u16(&e, r->usage.range.end);
@@ -51,14 +56,21 @@ static void record_append(struct buf *out, const struct record *r)
     encode_u64(&e, r->usage.evicted);
     encode_u64(&e, (uint64_t)r->usage.rank_low);
     encode_u64(&e, (uint64_t)r->usage.rank_median);
+    if (history->bytes > 0) {
+        buf_append_u64(out, history->bytes);
+        for (unsigned i = 0; i < HISTORY_SLICES; i++) {
+            buf_append_u64(out, history->written_ms[i]);
+        }
+    }
 }
 
 static struct record record_take(struct decoder *d)
 {
-    struct record r;
+    struct record r = {0};
     struct group_usage *u = &r.usage;
     r.group = decode_u16(d);
-    r.leads = decode_bool(d);
+    uint8_t flags = decode_u8(d);
+    r.leads = (flags & RECORD_LEADS) != 0;
     u->can_evict = decode_bool(d);
     u->range.first = decode_u16(d);
     u->range.end = decode_u16(d);
@@ -71,6 +83,14 @@ static struct record record_take(struct decoder *d)
     u->evicted = decode_u64(d);
     u->rank_low = (int64_t)decode_u64(d);
     u->rank_median = (int64_t)decode_u64(d);
+    if ((flags & RECORD_HAS_HISTORY) != 0) {
+        u->history.bytes = decode_u64(d);
+        for (unsigned i = 0; i < HISTORY_SLICES; i++) {
+            u->history.written_ms[i] = decode_u64(d);
+        }
+    }
+    decoder_require(d, flags <= (RECORD_LEADS | RECORD_HAS_HISTORY));
+    decoder_require(d, u->history.bytes <= CENSUS_BYTES_MAX);
     decoder_require(d, r.group >= 1 && r.group <= LIMIT_GROUPS);
     decoder_require(d, u->range.first < u->range.end && u->range.end <= SLOT_COUNT);
     decoder_require(d, u->leaving <= u->evictable && u->evictable <= u->bytes);

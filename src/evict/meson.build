@@ -5,6 +5,7 @@ evict_lib = static_library(
         'census.c',
         'census_channel.c',
         'disk_limit.c',
+        'history_share.c',
         'policy.c',
         'recency.c',
         'settings.c',

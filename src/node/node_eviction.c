@@ -1,6 +1,7 @@
 /* This file connects the census of src/evict to the node's shards and to its disk. */
 #include <inttypes.h>
 
+#include "evict/history_share.h"
 #include "node/node_internal.h"
 #include "placement/planner.h"
 #include "placement/redundancy.h"
@@ -96,6 +97,22 @@ static void shorten_histories(struct node *node)
     group_set_each(g, &node->held) {
         if (g < node->cluster.map->group_count && limit_of_group(node, g, 1) > 0) {
             shard_history_note_short_disks(node->groups[g].shard);
+        }
+    }
+}
+
+/* A group that has other settings than the node may have been given more room. */
+static void share_history(struct node *node)
+{
+    uint64_t max_bytes = evict_settings_get(&node->maxmemory, EVICT_FIELD_HISTORY_BYTES);
+    uint64_t excess[LIMIT_GROUPS + 1];
+    if (node->maxmemory.history.time_ms == 0 ||
+        !history_share_excess(node->census, max_bytes, excess)) {
+        return;
+    }
+    group_set_each(g, &node->held) {
+        if (node->census->groups[g].usage.settings_version == node->maxmemory.version) {
+            shard_history_make_room(node->groups[g].shard, excess[g]);
         }
     }
 }
@@ -204,6 +221,7 @@ void node_eviction_flush(struct node *node)
     }
     update_disk_limit(node);
     heed_disks(node);
+    share_history(node);
     census_update(node->census, env_now_us(node->env));
     flush_groups(node);
     census_channel_flush(node->census_channel);

@@ -1,6 +1,7 @@
 #include "shard/evict/eviction.h"
 
-#include "evict/census.h"
+#include "base/level.h"
+#include "evict/history_share.h"
 #include "shard/evict/parts.h"
 
 /* ---- proposals in flight --------------------------------------------------------------------- */
@@ -66,6 +67,9 @@ void shard_eviction_note(struct shard *s)
         .evicted = s->eviction->evicted,
         .can_evict = can_make_room(s),
     };
+    if (s->state.level >= LEVEL_SHARED_HISTORY) {
+        usage.history = history_usage_of(&s->state.history);
+    }
     sweep_describe(s, &usage);
     usage.leaving = MIN(s->eviction->leaving, usage.evictable);
     census_note(s->options.census, s->options.census->self, s->options.group, &usage);

@@ -14,6 +14,8 @@ shard_fn shard_history_settle;
 void shard_history_split(struct shard *s, uint16_t group, struct group_state *child);
 MUST_CHECK enum status shard_history_validate_trim(struct bytes argument);
 shard_run_fn shard_history_trim;
+/* Has a leader trim so many of the oldest bytes, unless a trim is under way (HISTORY-8). */
+void shard_history_make_room(struct shard *s, uint64_t bytes);
 /* While the node keeps calling this, a leader halves the history every few seconds. */
 shard_fn shard_history_note_short_disks;
 

@@ -1,6 +1,7 @@
 /*
  * Each entry ends by trimming the history to the settings, so all replicas do that alike and need
- * no message. A leader logs HISTORYTRIM only if no other entry comes, or if disks are filling.
+ * no message. A leader logs HISTORYTRIM only if no other entry comes, if all groups together
+ * have too much, or if disks are filling.
  */
 #include <inttypes.h>
 
@@ -8,7 +9,7 @@
 #include "keyspace/history.h"
 #include "shard/history/parts.h"
 
-/* A milestone stands for at most these parts of history-time and of the group's history-size. */
+/* A milestone stands for at most these parts of history-time and of the group's share. */
 #define TIME_PARTS 32u
 #define SIZE_PARTS 16u
 #define WATCH_MS 1000u
@@ -38,12 +39,21 @@ static void trim(struct shard *s, uint64_t offset)
     }
 }
 
-/* The groups share history-size by their slots, so no node ever has more. */
+/* Returns the group's part of history-size, if all slots change alike. */
 static uint64_t share_of(const struct shard *s)
 {
     uint64_t all = evict_settings_get(&s->state.maxmemory, EVICT_FIELD_HISTORY_BYTES);
     uint64_t slots = (uint64_t)(s->state.range.end - s->state.range.first);
     return all / SLOT_COUNT * slots + all % SLOT_COUNT * slots / SLOT_COUNT;
+}
+
+/* A burst must not cost records before the leader has even seen what the other groups leave. */
+static uint64_t bytes_max(const struct shard *s)
+{
+    if (s->state.level < LEVEL_SHARED_HISTORY) {
+        return share_of(s);
+    }
+    return evict_settings_get(&s->state.maxmemory, EVICT_FIELD_HISTORY_BYTES);
 }
 
 /* Returns the offset before which all records are older than history-time. */
@@ -57,6 +67,25 @@ static uint64_t outdated_end(const struct shard *s, uint64_t now_ms)
         offset = h->milestones[i].offset;
     }
     return offset;
+}
+
+/* Beyond its share a group runs out of milestones, and drops the one that says the least. */
+static void thin_milestones(struct history *h, uint64_t part_ms)
+{
+    struct history_milestone *m = h->milestones;
+    uint64_t least_bytes = UINT64_MAX;
+    uint32_t least = 0;
+    for (uint32_t i = 0; i + 1 < h->milestone_count; i++) {
+        uint64_t bytes = m[i + 1].offset - (i > 0 ? m[i - 1].offset : h->start);
+        if (m[i].time_ms / part_ms == m[i + 1].time_ms / part_ms && bytes < least_bytes) {
+            least_bytes = bytes;
+            least = i;
+        }
+    }
+    if (least_bytes < UINT64_MAX) {
+        h->milestone_count--;
+        memmove(&m[least], &m[least + 1], (h->milestone_count - least) * sizeof *m);
+    }
 }
 
 static void set_milestone(struct shard *s)
@@ -77,7 +106,10 @@ static void set_milestone(struct shard *s)
     bool is_near = count > 0 &&
                    h->milestones[count - 1].time_ms / part_ms == now.time_ms / part_ms &&
                    h->milestones[count - 1].offset / part_bytes == now.offset / part_bytes;
-    h->milestone_count += is_near || count == HISTORY_MILESTONES_MAX ? 0 : 1;
+    if (!is_near && count == HISTORY_MILESTONES_MAX && s->state.level >= LEVEL_SHARED_HISTORY) {
+        thin_milestones(h, part_ms);
+    }
+    h->milestone_count += is_near || h->milestone_count == HISTORY_MILESTONES_MAX ? 0 : 1;
     h->milestones[h->milestone_count - 1] = now;
 }
 
@@ -88,9 +120,9 @@ void shard_history_settle(struct shard *s)
                      s->options.group != 0;
     if (is_wanted && h->is_on) {
         set_milestone(s);
-        uint64_t share = share_of(s);
+        uint64_t most = bytes_max(s);
         trim(s, outdated_end(s, s->state.time_ms));
-        trim(s, h->end > share ? h->end - share : 0);
+        trim(s, h->end > most ? h->end - most : 0);
         shard_history_watch(s);
     } else if (is_wanted) {
         history_begin(h, s->progress.seed + s->options.group, s->state.time_ms);
@@ -120,6 +152,28 @@ void shard_history_split(struct shard *s, uint16_t group, struct group_state *ch
 
 /* ---- HISTORYTRIM ----------------------------------------------------------------------------- */
 
+static bool may_propose(const struct shard *s)
+{
+    return replica_is_leader(s->replica) && s->retention->proposal <= s->proposals.applied &&
+           !s->is_stopped && !shard_is_out_of_space(s);
+}
+
+static void propose_trim(struct shard *s, uint64_t offset)
+{
+    uint8_t number[sizeof offset];
+    struct bytes argument = bytes_of(number, sizeof number);
+    put_u64_le(number, offset);
+    s->retention->proposal = shard_gather_own(s, COMMAND_ID_HISTORYTRIM, 0, &argument, 1);
+}
+
+void shard_history_make_room(struct shard *s, uint64_t bytes)
+{
+    if (bytes > 0 && replica_is_settled(s->replica) && may_propose(s)) {
+        reached("history: a group makes room for all");
+        propose_trim(s, s->state.history.start + bytes);
+    }
+}
+
 static void on_timer(struct shard *s)
 {
     const struct history *h = &s->state.history;
@@ -127,8 +181,7 @@ static void on_timer(struct shard *s)
     bool is_short = r->are_disks_short;
     r->are_disks_short = false;
     shard_history_watch(s);
-    if (!replica_is_leader(s->replica) || r->proposal > s->proposals.applied ||
-        shard_is_out_of_space(s)) {
+    if (!may_propose(s)) {
         return;
     }
     uint64_t now_us = env_now_us(s->env);
@@ -145,10 +198,7 @@ static void on_timer(struct shard *s)
     } else if (outdated_end(s, shard_now_ms(s)) == h->start) {
         return;
     }
-    uint8_t number[sizeof offset];
-    struct bytes argument = bytes_of(number, sizeof number);
-    put_u64_le(number, offset);
-    r->proposal = shard_gather_own(s, COMMAND_ID_HISTORYTRIM, 0, &argument, 1);
+    propose_trim(s, offset);
 }
 
 void shard_history_note_short_disks(struct shard *s)

@@ -77,6 +77,29 @@ def test_settings_have_limits_and_follow_edited_options() -> None:
     wait_until(lambda: history_bytes(node) == 0, SECONDS, "a trim")
 
 
+def test_a_busy_group_takes_the_room_of_older_changes() -> None:
+    options = "--history-time 1h --history-size 1mb".split()
+    nodes = Members(3, 16, options).start().nodes
+    wait_until(lambda: isinstance(nodes[0].call("CHANGES.POSITION"), bytes), SECONDS, "a history")
+    for tag in "{first}", "{second}":
+        write(nodes[0], "spread", 6000)
+        position = nodes[1].call("CHANGES.POSITION")
+        keys = write(nodes[0], tag, 3000)
+        wait_until(lambda: max(map(history_bytes, nodes)) <= MIB, SECONDS, "the limit holds")
+        check_changes(nodes[2], position, keys)
+
+
+def test_a_position_is_gone_until_the_rights_are_back() -> None:
+    node = Members(1, 1).start().nodes[0]
+    configure(node, "history-time", "1h")
+    position = node.call("CHANGES.POSITION")
+    keys = write(node, "order", 3)
+    node.call("ACL", "SETUSER", "default", "resetkeys")
+    check_says(node.call("CHANGES.READ", position), "GONE")
+    node.call("ACL", "SETUSER", "default", "allkeys")
+    check_changes(node, position, keys)
+
+
 def test_the_history_moves_with_its_groups() -> None:
     cluster = Members(3, more=("--log-size", "2mb")).start()
     first, second, third = cluster.nodes

@@ -1,5 +1,6 @@
 /* Tests who evicts and which writes go on (EVICT-9 to EVICT-12). */
 #include "evict/census.h"
+#include "evict/history_share.h"
 #include "harness.h"
 
 #define LIMIT UINT64_C(1000000)
@@ -225,5 +226,36 @@ TEST(a_disk_limits_only_what_can_be_evicted)
     census_set_evictable_max(c, 0);
     census_update(c, 1);
     CHECK_EQ(c->limit, 0u);
+    census_destroy(c);
+}
+
+/* The group has written its history evenly, between the two times. */
+static void has_history(uint32_t group, uint64_t bytes, uint64_t from_ms, uint64_t to_ms)
+{
+    static struct history h = {.milestone_count = HISTORY_MILESTONES_MAX};
+    struct group_usage u = usage(group, 0);
+    h.end = bytes;
+    for (uint32_t i = 1; i <= h.milestone_count; i++) {
+        h.milestones[i - 1].offset = bytes * i / h.milestone_count;
+        h.milestones[i - 1].time_ms = from_ms + (to_ms - from_ms) * i / h.milestone_count;
+    }
+    u.history = history_usage_of(&h);
+    say(group, group, u);
+}
+
+TEST(the_oldest_history_goes_first_whichever_group_is_largest)
+{
+    uint64_t excess[LIMIT_GROUPS + 1];
+    begin(3);
+    has_history(1, 800, 0, 1000);
+    has_history(2, 800, 0, 1000);
+    has_history(3, 1500, 2000, 2001);
+    CHECK(!history_share_excess(c, 3200, excess));
+    has_history(3, 2000, 2000, 2001);
+    CHECK(history_share_excess(c, 3200, excess));
+    CHECK(excess[1] == 300 && excess[2] == 300 && excess[3] == 0);
+    has_history(3, 3200, 2000, 2001);
+    CHECK(history_share_excess(c, 3200, excess));
+    CHECK(excess[1] == 800 && excess[2] == 800 && excess[3] == 200);
     census_destroy(c);
 }
