@@ -228,6 +228,12 @@ static void answer_as_guest(struct node *node, struct http_request *r)
     buf_deinit(&text);
 }
 
+static const char *why_not_ready(const struct site *site)
+{
+    const char *own = node_why_not_ready(site->node);
+    return site->siblings != NULL ? site->siblings->why_not_ready(site->siblings, own) : own;
+}
+
 static void handle(struct http_handler *handler, struct http_request *r)
 {
     const struct site *site = container_of(handler, struct site, handler);
@@ -235,8 +241,10 @@ static void handle(struct http_handler *handler, struct http_request *r)
     if (strcmp(r->path, "/healthz") == 0) {
         answer_probe(r, NULL);
     } else if (strcmp(r->path, "/readyz") == 0) {
-        const char *own = node_why_not_ready(site->node);
-        answer_probe(r, siblings != NULL ? siblings->why_not_ready(siblings, own) : own);
+        answer_probe(r, why_not_ready(site));
+    } else if (strcmp(r->path, "/writez") == 0) {
+        const char *why = why_not_ready(site);
+        answer_probe(r, why != NULL ? why : node_why_read_only(site->node));
     } else if (strcmp(r->path, "/startupz") == 0) {
         const char *own = node_why_not_started(site->node);
         answer_probe(r, siblings != NULL ? siblings->why_not_started(siblings, own) : own);

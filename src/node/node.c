@@ -443,6 +443,7 @@ static void create_txn(struct node *node)
         .piece_keys = node->options.piece_keys,
         .census = node->census,
         .history = &node->maxmemory.history,
+        .asked_load = &node->asked_load,
     };
     node->txn = txn_create(node->env, node->router, &node->stats, &options);
     node->combiner = combiner_create(node->txn);
@@ -474,6 +475,7 @@ static void create_catalog(struct node *node)
         .level = &node->cluster.level,
         .node = node->cluster.identity.number,
         .maxmemory = &node->maxmemory,
+        .asked_load = &node->asked_load,
         .event_flags = &node->settings.event_flags,
         .has_limit = node_has_limit,
         .map_stored = cluster_map_stored,

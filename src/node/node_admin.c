@@ -116,6 +116,7 @@ void node_admin_init(struct node *node)
         .acknowledged_replicas = acknowledged_replicas,
         .copies = copies,
         .applied_entries = node_applied_entries,
+        .role = node_role,
         .clients_max = clients_max,
         .reset_stats = reset_stats,
         .stop = node_want_stop,

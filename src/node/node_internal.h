@@ -12,6 +12,7 @@
 #include "env/shares.h"
 #include "evict/census_channel.h"
 #include "evict/disk_limit.h"
+#include "format/loading.h"
 #include "front/front.h"
 #include "gateway/changes/change_feed.h"
 #include "gateway/router/router.h"
@@ -116,6 +117,7 @@ struct node {
     uint32_t recovered;          /* that of the map, once the feeds have begun anew */
     struct snapshots *snapshots; /* NULL: the store is volatile */
     struct cuts *cuts;
+    struct loading_state asked_load; /* that of group 0; all zeros while a replica here knows it */
     struct last_backup last_backup;
     struct last_backup refused_loss;
     struct last_backup last_delta;
@@ -362,6 +364,7 @@ uint64_t node_limit_share(const struct node *node);
 struct bytes node_loading(const struct node *node);
 /* Returns true while the cluster is a standby, with the source's time of its moment. */
 bool node_standby(const struct node *node, uint64_t *out_moment_ms);
+enum replication_role node_role(const void *owner);
 void node_loading_flush(struct node *node);
 
 /* node_notify.c */

@@ -21,6 +21,10 @@ struct bytes node_loading(const struct node *node)
 bool node_standby(const struct node *node, uint64_t *out_moment_ms)
 {
     const struct loading_delta *latest = NULL;
+    if (loading_is_standby(&node->asked_load)) {
+        latest = &node->asked_load.order.delta;
+        *out_moment_ms = latest->moment.time_ms;
+    }
     group_set_each(g, &node->held) {
         const struct loading_state *load = shard_loading_state(node->groups[g].shard);
         if (loading_is_standby(load) &&
@@ -30,6 +34,19 @@ bool node_standby(const struct node *node, uint64_t *out_moment_ms)
         }
     }
     return latest != NULL;
+}
+
+enum replication_role node_role(const void *owner)
+{
+    const struct node *node = owner;
+    bool takes_deltas = loading_takes_deltas(&node->asked_load);
+    group_set_each(g, &node->held) {
+        takes_deltas |= loading_takes_deltas(shard_loading_state(node->groups[g].shard));
+    }
+    if (!takes_deltas) {
+        return REPLICATION_MASTER;
+    }
+    return node_standby(node, &(uint64_t){0}) ? REPLICATION_REPLICA : REPLICATION_SYNCING;
 }
 
 const struct loading_state *node_led_loading(const struct node *node,
@@ -77,8 +94,32 @@ static bool needs_help(const struct node *node, const struct loading_state *load
            (loading_takes_deltas(load) && map_planned(node->cluster.map) != NULL);
 }
 
+static bool has_any_state(const struct node *node)
+{
+    group_set_each(g, &node->held) {
+        if (replica_applied(node->groups[g].replica) > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A node without replicas serves clients too, so it must know its role (STANDBY-10). */
+static void update_asked_load(struct node *node)
+{
+    if (has_any_state(node)) {
+        if (node->asked_load.order.number > 0) {
+            node->asked_load = (struct loading_state){0};
+        }
+    } else if (node->cluster.state == NODE_STATE_RUNNING && node->cluster.has_started_groups &&
+               node->cluster.level >= LEVEL_HISTORY) {
+        catalog_ask_for_load(node->catalog);
+    }
+}
+
 void node_loading_flush(struct node *node)
 {
+    update_asked_load(node);
     if (node->server.holds_clients && node->cluster.state == NODE_STATE_RUNNING &&
         node->cluster.has_started_groups) {
         update_hold(node);

@@ -54,6 +54,11 @@ const char *node_why_not_ready(const struct node *node)
     return NULL;
 }
 
+const char *node_why_read_only(const struct node *node)
+{
+    return node_role(node) != REPLICATION_MASTER ? "the cluster is a standby" : NULL;
+}
+
 const char *node_why_not_started(struct node *node)
 {
     const char *why = node_why_not_ready(node);

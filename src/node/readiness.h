@@ -12,6 +12,8 @@ struct server;
 
 /* Returns NULL if clients should be sent here. Anybody may read the reason. */
 const char *node_why_not_ready(const struct node *node);
+/* Returns NULL unless the cluster refuses all writes although it is ready. */
+const char *node_why_read_only(const struct node *node);
 /* Returns NULL if the node is ready and has caught up, so that a rolling restart may go on. */
 const char *node_why_not_started(struct node *node);
 /* Returns NULL if no majority needs the nodes with these numbers. The number 0 is no node. */

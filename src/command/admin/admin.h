@@ -2,6 +2,8 @@
 #ifndef COMMAND_ADMIN_ADMIN_H
 #define COMMAND_ADMIN_ADMIN_H
 
+#include <stddef.h>
+
 #include "base/status.h"
 #include "command/admin/settings.h"
 
@@ -9,6 +11,16 @@ struct acl; /* acl/acl.h */
 struct evict_settings;
 struct node_config;
 struct tls_settings;
+
+/* Every node of a cluster that takes writes is a master, and every node of a standby a replica. */
+enum replication_role {
+    REPLICATION_MASTER,
+    REPLICATION_SYNCING, /* It has no whole moment yet. */
+    REPLICATION_REPLICA,
+};
+
+/* A standby is fed from files, so it knows no address of its source. Sentinel writes that so. */
+#define REPLICATION_SOURCE_HOST "?"
 
 struct command_admin {
     struct settings *settings;
@@ -42,6 +54,7 @@ struct command_admin {
     uint32_t (*copies)(void *owner);
     /* Returns the entries applied on this node over all groups (INFO's master_repl_offset). */
     uint64_t (*applied_entries)(void *owner);
+    enum replication_role (*role)(const void *owner); /* NULL stands for a master. */
     /* Returns how many clients the limit of open files allows. It may be NULL. */
     uint32_t (*clients_max)(void *owner);
     /* Resets the counters of INFO. */
@@ -53,5 +66,10 @@ struct command_admin {
     bool (*stop)(void *owner);
     void *owner;
 };
+
+static inline bool admin_is_replica(const struct command_admin *admin)
+{
+    return admin != NULL && admin->role != NULL && admin->role(admin->owner) != REPLICATION_MASTER;
+}
 
 #endif

@@ -1,5 +1,6 @@
 /* Commands about the connection itself. They run on the gateway. */
 #include "base/redis_version.h"
+#include "command/admin/admin.h"
 #include "command/admin/client_name.h"
 #include "command/admin/login.h"
 #include "command/argument.h"
@@ -212,7 +213,8 @@ static void hello_reply(struct command_call *call)
         resp_field_text(out, "mode", "sentinel");
     } else {
         resp_field_text(out, "mode", call->client->topology != NULL ? "cluster" : "standalone");
-        resp_field_text(out, "role", "master");
+        bool is_replica = call->server != NULL && admin_is_replica(call->server->admin);
+        resp_field_text(out, "role", is_replica ? "replica" : "master");
     }
     resp_write_bulk_text(out, "modules");
     resp_write_array(out, 0);

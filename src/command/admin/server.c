@@ -207,13 +207,21 @@ static enum command_result lastsave_run(struct command_call *call)
 
 /* ---- ROLE, WAIT, WAITAOF --------------------------------------------------------------------- */
 
-/* Every node reports itself as master, because every node accepts writes. */
 static enum command_result role_run(struct command_call *call)
 {
     if (call->client->is_at_sentinel) {
         return call->server->sentinel(call->server->owner, call);
     }
     const struct command_admin *admin = admin_of(call);
+    if (admin_is_replica(admin)) {
+        bool is_syncing = admin->role(admin->owner) == REPLICATION_SYNCING;
+        resp_write_array(call->reply, 5);
+        resp_write_bulk_text(call->reply, "slave");
+        resp_write_bulk_text(call->reply, REPLICATION_SOURCE_HOST);
+        resp_write_integer(call->reply, 0);
+        resp_write_bulk_text(call->reply, is_syncing ? "sync" : "connected");
+        return command_integer(call, (int64_t)admin->applied_entries(admin->owner));
+    }
     resp_write_array(call->reply, 3);
     resp_write_bulk_text(call->reply, "master");
     resp_write_integer(call->reply, (int64_t)admin->applied_entries(admin->owner));

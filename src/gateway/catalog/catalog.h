@@ -13,6 +13,7 @@
 #include "gateway/router/router.h"
 
 struct catalog;
+struct loading_state;
 struct map;
 struct recovery_order;
 struct recovery_report;
@@ -31,6 +32,7 @@ struct catalog_options {
     const uint32_t *level;            /* that all nodes have confirmed */
     struct evict_settings *maxmemory; /* the node's copy, which the catalog raises; may be NULL */
     const uint64_t *event_flags;      /* notify-keyspace-events; NULL if `cuts` is */
+    struct loading_state *asked_load; /* used only by catalog_ask_for_load */
     /* Reports the text of a map that is stored in the metadata group. It may be NULL. */
     void (*map_stored)(void *owner, struct bytes text);
     /* Plans a split in the draft, as splits_order does. */
@@ -59,6 +61,8 @@ struct catalog *catalog_create(const struct catalog_options *options);
 void catalog_start(struct catalog *c);
 /* Soon finishes the phase of a load that its gateway may have left. Repeated calls are cheap. */
 void catalog_settle_load(struct catalog *c);
+/* Keeps options.asked_load about current, for as long as it is called again and again. */
+void catalog_ask_for_load(struct catalog *c);
 /*
  * Makes a cluster that has never been written to await a restore. Call it, from
  * LEVEL_RESTORED_SETTINGS on, until it returns true: the groups then shut clients out if they must.

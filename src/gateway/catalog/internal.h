@@ -65,8 +65,9 @@ struct catalog {
     bool is_renewer_asleep;
     uint64_t hashed_us; /* when a change of users last waited for scrypt; UINT64_MAX meanwhile */
     struct limit_options limit;
-    bool settles_load; /* A routine of catalog_settle_load lives. */
-    bool has_closer;   /* A routine of catalog_close_if_new lives. */
+    bool settles_load;  /* A routine of catalog_settle_load lives. */
+    bool asks_for_load; /* So does one of catalog_ask_for_load. */
+    bool has_closer;    /* A routine of catalog_close_if_new lives. */
     bool has_closed_if_new;
     bool was_away[LIMIT_NODES + 1]; /* That node has connected after this one learned of users. */
     uint64_t connected_us[LIMIT_NODES + 1];

@@ -15,6 +15,10 @@
 #define FIELD_LIBRARIES "libraries"
 #define FIELD_SCRIPTS "scripts"
 #define FIELD_BYTES 48u
+/* A node without replicas asks this often. Clients wait for the end of a load, so that is urgent.
+ */
+#define ASK_OPEN_MS 1000u
+#define ASK_CLOSED_MS 100u
 
 /* These are the arguments of BEGIN. */
 enum {
@@ -195,6 +199,30 @@ void standby_yield_to_split(struct catalog_routine *routine, struct loading_stat
     }
     if (delta->stage == DELTA_IDLE && state->order.phase == LOAD_LOADING) {
         (void)tell_groups(routine, &(struct telling){.order = state->order}, DELTA_IDLE);
+    }
+}
+
+/* ---- a node without replicas ----------------------------------------------------------------- */
+
+static void run_asker(struct catalog_routine *routine)
+{
+    struct catalog *c = routine->catalog;
+    struct loading_state *known = c->options.asked_load;
+    struct loading_state state;
+    if (load_read_state(routine, &state)) {
+        *known = state;
+    }
+    if (!c->is_stopped &&
+        routine_sleep(routine, loading_shuts_out(known) ? ASK_CLOSED_MS : ASK_OPEN_MS)) {
+        c->asks_for_load = false;
+    }
+}
+
+void catalog_ask_for_load(struct catalog *c)
+{
+    if (!c->asks_for_load && !c->is_stopped) {
+        c->asks_for_load = true;
+        env_timer_start(c->options.env, &routine_create(c, run_asker)->timer, 0);
     }
 }
 

@@ -12,7 +12,7 @@ static bool is_on_standby(const struct txn_manager *m)
             return true;
         }
     }
-    return false;
+    return m->options.asked_load != NULL && loading_takes_deltas(m->options.asked_load);
 }
 
 bool txn_reads_standby(const struct txn_manager *m, const struct command *command)

@@ -51,6 +51,7 @@ struct txn_options {
     uint32_t piece_keys;
     const struct census *census;            /* borrowed; may be NULL */
     const struct history_settings *history; /* likewise */
+    const struct loading_state *asked_load; /* likewise; what a node without replicas has heard */
 };
 
 struct txn_manager *txn_create(struct env *env,

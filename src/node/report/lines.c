@@ -74,6 +74,22 @@ void lines_errors(const struct readings *r, struct buf *out)
     }
 }
 
+/* Some clients send a replica no read unless its link is up. No tool may choose it for a failover.
+ */
+void lines_source(const struct readings *r, struct buf *out)
+{
+    enum replication_role role = node_role(r->node);
+    if (role != REPLICATION_MASTER) {
+        buf_printf(out,
+                   "master_host:" REPLICATION_SOURCE_HOST "\r\nmaster_port:0\r\n"
+                   "master_link_status:%s\r\nmaster_sync_in_progress:%d\r\n"
+                   "slave_repl_offset:%" PRIu64 "\r\nslave_priority:0\r\nslave_read_only:1\r\n",
+                   role == REPLICATION_SYNCING ? "down" : "up",
+                   role == REPLICATION_SYNCING,
+                   r->replicas.applied);
+    }
+}
+
 void lines_loading_id(const struct readings *r, struct buf *out)
 {
     struct bytes load = node_loading(r->node);

@@ -3,11 +3,13 @@
 #include <stdio.h>
 
 #include "base/units.h"
+#include "command/admin/admin.h"
 #include "node/sentinel/internal.h"
 #include "protocol/resp_writer.h"
 
 #define COMMON_FIELDS 11u
 #define MASTER_FIELDS 9u
+#define REPLICA_FIELDS 7u
 #define SENTINEL_FIELDS 3u
 #define NO_MASTER "this node knows of none that reaches a majority; ask another"
 
@@ -50,6 +52,11 @@ static void write_common(const struct cluster *c,
     write_field(out, "down-after-milliseconds", NODE_PRESENT_MS);
 }
 
+static bool is_standby(const struct cluster *c)
+{
+    return admin_is_replica(c->server->facts.admin);
+}
+
 static void write_master(const struct cluster *c,
                          struct command_call *call,
                          const struct instance *master,
@@ -60,14 +67,39 @@ static void write_master(const struct cluster *c,
     resp_write_map(out, call->resp, COMMON_FIELDS + MASTER_FIELDS);
     write_common(c, master, name, "master", out);
     write_field(out, "info-refresh", silence_ms(c, master->number));
-    resp_field_text(out, "role-reported", "master");
+    resp_field_text(out, "role-reported", is_standby(c) ? "slave" : "master");
     write_field(out, "role-reported-time", (env_now_us(c->env) - c->server->started_us) / MS_US);
     write_field(out, "config-epoch", c->map->epoch);
-    write_field(out, "num-slaves", 0);
+    write_field(out, "num-slaves", is_standby(c) ? 1 : 0);
     write_field(out, "num-other-sentinels", other_sentinels);
     write_field(out, "quorum", map_count_voters(&c->map->groups[NODE_GROUP_METADATA]) / 2 + 1);
     write_field(out, "failover-timeout", c->options.election_timeout_ms);
     write_field(out, "parallel-syncs", 1);
+}
+
+/* Clients that check a node's role can read from a standby only if they ask for a replica. */
+static void write_replicas(const struct cluster *c,
+                           struct command_call *call,
+                           const struct instance *node)
+{
+    struct buf *out = call->reply;
+    if (node == NULL || !is_standby(c)) {
+        resp_write_array(out, 0);
+        return;
+    }
+    struct buf name = buf_empty(BUF_UNBOUNDED);
+    buf_printf(&name, "%s:%u", node->host, (unsigned)node->port);
+    resp_write_array(out, 1);
+    resp_write_map(out, call->resp, COMMON_FIELDS + REPLICA_FIELDS);
+    write_common(c, node, buf_bytes(&name), "slave", out);
+    resp_field_text(out, "role-reported", "slave");
+    write_field(out, "master-link-down-time", 0);
+    resp_field_text(out, "master-link-status", "ok");
+    resp_field_text(out, "master-host", node->host);
+    write_field(out, "master-port", node->port);
+    write_field(out, "slave-priority", 0);
+    write_field(out, "slave-repl-offset", 0);
+    buf_deinit(&name);
 }
 
 /* A name that was only asked for is left out, as the next node might not have it (SENTINEL-3). */
@@ -197,7 +229,7 @@ enum command_result sentinel_answer(struct sentinel *s, struct command_call *cal
         write_quorum(c, call);
         break;
     case SENTINEL_REPLICAS:
-        resp_write_array(call->reply, 0);
+        write_replicas(c, call, is_known ? &master : NULL);
         break;
     case SENTINEL_ROLE:
         write_role(s, call->reply);
