@@ -36,7 +36,7 @@ static void pick_history(struct plan *plan, struct prng *p)
         plan->faults.weight[SIM_FAULT_FILL] = 20;
         plan->workload.has_full_disks = true;
     } else if (prng_chance(p, 500)) {
-        o->history_bytes = prng_between(p, 4, 32) * KIB;
+        o->history_bytes = prng_between(p, 2, 12) * KIB;
     } else {
         o->history_ms = TRIMMED_MS;
     }

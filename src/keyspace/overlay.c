@@ -245,7 +245,6 @@ enum status overlay_step(struct view_local *v,
     if (object_of_row(item.value, &object) == STATUS_OK && overlay_is_deletion(&object)) {
         item.value = NULL;
     }
-    reached("standby: a range meets the overlay");
     *out_item = item;
     return STATUS_OK;
 }
