@@ -53,6 +53,7 @@ static void go_back(struct run *r)
     watch_forget(&r->watch);
     r->watch.are_terms_fixed = false;
     r->network.zk_applied = NULL;
+    r->archiver->lost = r->archiver->moments.last;
     r->archiver->may_break = r->contains[RUN_DELTAS_WENT_BACK] = true;
 }
 

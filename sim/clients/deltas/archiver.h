@@ -24,6 +24,7 @@ struct archiver {
     struct tally churned;
     unsigned kills;
     unsigned amid_faults; /* files that were written before healing */
+    unsigned lost;        /* the moment whose writes the cluster has lost by going back, or 0 */
     bool may_break;       /* There is an excuse for a full backup in place of a delta. */
     /* private */
     struct tool tool;

@@ -77,6 +77,7 @@ static struct replay_options pick_options(const struct replayer *r, struct tool 
         .restore.token_floor = needs_floor ? r->old->backups->version_max : 0,
         .restore.patience_ms = t->faults->is_on ? world_paced(t->world, PATIENCE_MS) : 0,
         .restore.keeps_settings = r->options.keeps_settings,
+        .restore.accepts_loss = r->accepts_loss && t == &r->follower,
         .restore.note = ignore_note,
         .directory = r->is_stranded ? NULL : r->directory,
         .secret = r->old->moments.secret,
@@ -113,6 +114,13 @@ static bool follow_once(struct replayer *r, struct replay *process)
     r->is_committing = false;
     if (s == STATUS_OK) {
         note_moment(r, process, r->first);
+    } else if (strstr(t->link.error.text, "may lack writes") != NULL) {
+        if (r->old->lost == 0) {
+            world_fail(t->world, "a standby sees a loss where there is none");
+        }
+        reached("replayer: a standby refuses a loss");
+        r->accepts_loss = true;
+        tool_kill(t);
     } else if (s == STATUS_EXISTS && r->may_be_open && replay_result(process)->was_complete) {
         return false;
     } else if (s != STATUS_TOO_LARGE || !r->has_limit) {
@@ -155,7 +163,9 @@ static void open_cluster(struct replayer *r, uint64_t until_ms)
             note_moment(r, process, r->is_stranded ? r->reached : r->copied);
             r->copied = r->reached;
             r->is_open = true;
-        } else {
+        } else if (!r->options.is_clock_behind ||
+                   strstr(t->link.error.text, "still changing") == NULL) {
+            /* By a clock that is behind, a delta that arrives late seems to be a new one. */
             expect_passing(t, s);
         }
         r->kills += tool_end_process(t);
@@ -219,9 +229,14 @@ static void keep_standby(struct replayer *r, unsigned last)
         copy(r, next);
         await_moment(r, r->copied - (unsigned)prng_below(&t->prng, 2));
     }
+    bool meets_loss = r->old->lost == r->copied;
+    await_moment(r, meets_loss ? r->copied : 0);
     r->is_doomed = r->options.story == REPLAYER_STRANDED;
     copy(r, last);
-    await_moment(r, r->is_doomed ? last : 0);
+    await_moment(r, r->is_doomed || meets_loss ? last : 0);
+    if (meets_loss && last > r->old->lost && !r->accepts_loss) {
+        world_fail(t->world, "a standby follows its source into a loss");
+    }
     tool_sleep(t, prng_below(&t->prng, POLL_US));
     open_cluster(r, REPLAY_LATEST);
 }

@@ -46,6 +46,7 @@ struct replayer {
     unsigned reached_before; /* when that commit was sent */
     unsigned hurried_reads;  /* since then */
     bool has_limit;
+    bool accepts_loss; /* The standby has refused one, so its tool is started with consent. */
     bool may_be_open;
     bool is_open;
     struct tool admin;
