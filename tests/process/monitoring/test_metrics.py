@@ -114,7 +114,8 @@ def check_fields_of_reference(info):
         unlisted = [line for line in lines if not any(re.fullmatch(p, line) for p in patterns)]
         check_eq(unlisted, [], f"fields of {section} that the reference lacks")
         absent = {p for p in patterns if not any(re.fullmatch(p, line) for line in lines)}
-        check_eq(absent - {"loading_id:.*"}, set(), f"fields that INFO {section} lacks")
+        absent -= {"loading_id:.*", "master_link_status:.*"}  # Only a load has these.
+        check_eq(absent, set(), f"fields that INFO {section} lacks")
 
 
 def test_the_reference_lists_what_a_node_reports():
