@@ -20,6 +20,9 @@ void bookmark_append(struct buf *out, const struct bookmark *b)
         buf_append_u8(out, b->has_switched);
         buf_append_u32(out, b->pause_ms);
         buf_append_u64(out, b->arrived_ms);
+        buf_append_u64(out, b->moment.time_ms);
+        buf_append_u64(out, b->moment.copied_ms);
+        buf_append_u8(out, b->is_handover);
     }
 }
 
@@ -43,6 +46,9 @@ struct bookmark bookmark_of(const struct loading_moment *stored)
         b.has_switched = decode_bool(&d);
         b.pause_ms = decode_u32(&d);
         b.arrived_ms = decode_u64(&d);
+        b.moment.time_ms = decode_u64(&d);
+        b.moment.copied_ms = decode_u64(&d);
+        b.is_handover = decode_bool(&d);
     }
     return d.has_failed ? (struct bookmark){0} : b;
 }

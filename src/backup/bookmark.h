@@ -13,6 +13,7 @@ struct bookmark {
     /* The rest is stored only with a moment that has a branch. */
     bool is_switching;   /* A switch-over has written this, so a tool that follows stands back. */
     bool has_switched;   /* One has done so since the load began. */
+    bool is_handover;    /* The cluster was the source, and has got no delta since. */
     uint32_t pause_ms;   /* The standby has lately had to wait so long for a file. */
     uint64_t arrived_ms; /* when it took this moment, by its own clock */
 };

@@ -15,7 +15,8 @@ struct moment {
     uint64_t operations; /* the highest of all groups */
     /* The rest is all zeros below LEVEL_SWITCHOVER. */
     uint64_t branch;
-    uint64_t position; /* the sum of the offsets of all histories, which each change raises */
+    uint64_t position;  /* the sum of the offsets of all histories, which each change raises */
+    uint64_t copied_ms; /* see struct ancestry */
     uint32_t recovered;
     uint32_t every_ms;
 };
@@ -25,6 +26,12 @@ struct moment moment_of(const struct backup_manifest *m);
 static inline bool moment_equal(const struct moment *a, const struct moment *b)
 {
     return a->sequence == b->sequence && memcmp(a->id, b->id, sizeof a->id) == 0;
+}
+
+/* The cut of a standby is only as recent as the data that it has from its own source. */
+static inline uint64_t moment_data_ms(const struct moment *m)
+{
+    return m->copied_ms > 0 ? m->copied_ms : m->time_ms;
 }
 
 /* Orders two moments of which one descends from the other. */

@@ -152,6 +152,22 @@ static bool has_staged_more(struct replay *r)
     return order_of(r)->delta.stage == DELTA_STAGING && r->rival_progress != before;
 }
 
+/* Files of 0.3.0 have no position, so only reading them shows that they are empty. */
+static bool is_unchanged_since(struct replay *r, const struct moment *seen)
+{
+    struct timeline_file next = {0};
+    if (seen->branch != 0) {
+        return r->at.moment.position == seen->position;
+    }
+    if (r->options->directory == NULL || timeline_list(&r->timeline) != STATUS_OK ||
+        timeline_next_delta(&r->timeline, seen, &next) != STATUS_OK) {
+        return false;
+    }
+    bool is_unchanged = next.is_empty && next.moment.sequence >= r->at.moment.sequence;
+    timeline_close(&r->timeline, &next);
+    return is_unchanged;
+}
+
 /*
  * Returns OK once the source is silent, or has shown by a cut after the start that nothing changes
  * any more (REPLAY-12).
@@ -183,11 +199,12 @@ static enum status await_last_delta(struct replay *r)
             return s;
         }
         if (!moment_equal(&seen, at)) {
-            if (at->time_ms >= r->promotion_ms && at->position == seen.position) {
+            if (moment_data_ms(at) >= r->promotion_ms && is_unchanged_since(r, &seen)) {
                 r->result.has_last_delta = true;
                 return STATUS_OK;
             }
-            if (seen.time_ms >= r->promotion_ms) {
+            bool sees_changes = seen.branch != 0 || r->options->directory != NULL;
+            if (sees_changes && moment_data_ms(&seen) >= r->promotion_ms) {
                 return refuse(r, STATUS_EXISTS, "the source's data is still changing; " PLANNED);
             }
             late_ms = now_ms(r) + silence_ms(&r->at);
@@ -203,7 +220,7 @@ static enum status check_source(struct replay *r)
     if (r->options->restore.accepts_loss || has_ended(r) || r->at.moment.sequence == 0) {
         return STATUS_OK;
     }
-    if (r->at.moment.sequence == MOMENT_UNLISTED && !r->at.is_switching) {
+    if (r->at.is_handover) {
         return refuse(r,
                       STATUS_EXISTS,
                       "the standby has none of the writes since it handed over; " PLANNED);

@@ -44,7 +44,7 @@ bool replay_adopt(struct replay *r, const char *id, size_t size)
                    order->phase != LOAD_REFUSING;
     r->at = is_ours ? bookmark_of(&order->delta.moment) : (struct bookmark){0};
     memcpy(r->result.id, r->at.moment.id, sizeof r->result.id);
-    r->result.time_ms = r->at.moment.time_ms;
+    r->result.time_ms = r->is_standby ? moment_data_ms(&r->at.moment) : r->at.moment.time_ms;
     if (is_ours) {
         r->restore.id[bytes_copy(r->restore.id, loading_id(order)).size] = '\0';
     }
@@ -84,7 +84,7 @@ static enum status begin_delta(struct replay *r, const struct delta *d)
     struct client_link *link = r->restore.link;
     struct client_reply reply = {0};
     struct buf to = buf_empty(LOAD_MOMENT_BYTES_MAX);
-    const uint64_t numbers[] = {MIN(d->to.moment.time_ms, LOAD_TIME_MS_MAX),
+    const uint64_t numbers[] = {MIN(moment_data_ms(&d->to.moment), LOAD_TIME_MS_MAX),
                                 MIN(d->floor, LOAD_FLOOR_MAX),
                                 d->flushed};
     char texts[COUNT_OF(numbers)][sizeof "18446744073709551615"];
@@ -197,6 +197,7 @@ static enum status fill(struct replay *r, const struct timeline_file *full)
     return s;
 }
 
+/* The base only saves a full copy, and full disks are a reason to switch over. */
 enum status replay_store_base(struct replay *r, const struct backup_manifest *m)
 {
     struct client_reply reply;
@@ -205,7 +206,7 @@ enum status replay_store_base(struct replay *r, const struct backup_manifest *m)
     struct bytes base = buf_bytes(&encoded);
     enum status s = client_call(r->restore.link, &reply, &base, "STANDBY BASE");
     buf_deinit(&encoded);
-    return s;
+    return client_last_error(r->restore.link, s) == CLIENT_NO_SPACE ? STATUS_OK : s;
 }
 
 /* A user who may only restore must still be able to, and the tool's last line says it too. */

@@ -21,9 +21,9 @@ static enum status find_file(struct replay *r)
     if (at->sequence == 0) {
         (void)error_set(t->error, s, "%s has no full backup yet", t->directory->name);
     } else if (r->restore.survey.has_gap) {
-        (void)refuse(r, s, "after `dougong recover` the standby needs the next full backup");
+        (void)refuse(r, s, "after `dougong recover` the standby needs " TIMELINE_NEXT_FULL);
     } else if (r->differs) {
-        (void)refuse(r, s, REPLAY_DIFFERS ", so it needs the next full backup");
+        (void)refuse(r, s, REPLAY_DIFFERS ", so it needs " TIMELINE_NEXT_FULL);
     } else if (at->sequence == MOMENT_UNLISTED) {
         s = timeline_spanning_delta(t, at, &r->file);
         r->leap_ms = 0;

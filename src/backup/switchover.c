@@ -25,6 +25,7 @@
 #define SMALL_DELTA_BYTES ((uint64_t)4 * MIB)
 #define FULL_COPIES_MAX 2u
 #define GO_ON "run this again"
+#define OPEN_SOURCE "`dougong restore --promote --accept-loss` opens the source"
 
 struct side {
     const char *name;
@@ -119,14 +120,13 @@ static enum status cut(struct side *side, enum status (*use)(struct switchover *
     struct backup_take_options options = {.patience_ms = (uint32_t)restore->options->patience_ms};
     w->options->random(w->options->owner, options.id, sizeof options.id);
     struct take *t = take_create(restore->link, &options);
-    enum status s = STATUS_OK;
     t->every_ms = interval_of(&w->standby.replay->at.moment);
     restore->retry.is_connected = false; /* The cut gets a connection without a pass. */
-    if (side->branch == 0) {
+    enum status s = take_cut(t);
+    if (s == STATUS_OK && side->branch == 0) { /* A spent disk takes this only now (BACKUP-10). */
         s = take_note_ancestor(t, t->id, side->clock / VERSIONS_PER_MS);
         side->branch = s == STATUS_OK ? t->id : 0;
     }
-    s = s == STATUS_OK ? take_cut(t) : s;
     if (s == STATUS_OK && memcmp(t->manifest.cluster, side->cluster, BACKUP_ID_BYTES) != 0) {
         s = refuse(side->replay, STATUS_EXISTS, "its addresses are of two clusters");
     }
@@ -294,6 +294,13 @@ static enum status catch_up(struct switchover *w)
 
 /* ---- the source ------------------------------------------------------------------------------ */
 
+static enum status reach_source(struct switchover *w)
+{
+    enum status s = run_steps(&w->source, look);
+    w->result->lacks_source = s != STATUS_OK;
+    return s;
+}
+
 static enum status send_demotion(struct switchover *w, const char *option)
 {
     struct client_reply reply;
@@ -342,7 +349,8 @@ static enum status hand_over(struct restore *restore)
     struct delta d = {.to = {.moment = moment_of(&w->cut),
                              .counts_crc = bookmark_counts_crc(w->cut.keys),
                              .has_events = w->standby.replay->at.has_events,
-                             .has_switched = true}};
+                             .has_switched = true,
+                             .is_handover = true}};
     if (bookmark_counts_crc(restore->survey.keys) != d.to.counts_crc) {
         return refuse(r, STATUS_CORRUPT, "it has other numbers of keys than the standby");
     }
@@ -361,6 +369,9 @@ static enum status open_standby(struct restore *restore)
     enum status s = restore_check_not_given_up(restore);
     if (s != STATUS_OK || has_ended(r)) {
         return finish_step(r, s == STATUS_OK ? restore_confirm(restore) : s);
+    }
+    if (restore->survey.has_gap) {
+        return refuse(r, STATUS_CORRUPT, "it has been through `dougong recover`");
     }
     if (!w->options->has_lock_delay) {
         restore->lock_delay_ms = order_of(w->source.replay)->lock_delay_ms;
@@ -384,6 +395,21 @@ static void name_demotion(struct switchover *w, uint32_t number)
                    order_of(w->standby.replay)->number);
 }
 
+/* Much time may have passed since the source handed over. */
+static enum status check_standby_kept_all(struct switchover *w)
+{
+    enum status s = cut(&w->standby, NULL);
+    const char *loss =
+        s == STATUS_OK ? moment_find_loss(&w->source.replay->at.moment, &w->cut) : NULL;
+    return loss == NULL
+               ? s
+               : error_set(
+                     &w->result->error,
+                     STATUS_EXISTS,
+                     "the standby may lack writes that the source has, since %s; " OPEN_SOURCE,
+                     loss);
+}
+
 static enum status find_state(struct switchover *w)
 {
     const struct loading_state *source = &w->source.replay->restore.survey.decided;
@@ -396,7 +422,7 @@ static enum status find_state(struct switchover *w)
     if (is_begun && !loading_can_be_undone(&source->order)) {
         w->has_handed_over = true;
         w->result->was_complete = has_ended(standby);
-        return STATUS_OK;
+        return has_ended(standby) ? STATUS_OK : check_standby_kept_all(w);
     }
     if (!loading_is_standby(&standby->restore.survey.decided) ||
         memcmp(standby->at.moment.cluster, w->source.cluster, BACKUP_ID_BYTES) != 0) {
@@ -415,6 +441,15 @@ static enum status find_state(struct switchover *w)
     return STATUS_OK;
 }
 
+static enum status warn_without_history(struct switchover *w, struct take *t)
+{
+    if (take_check_history(t) == STATUS_INVALID) {
+        w->options->restore.note("the standby keeps no history; its deltas and the way back need "
+                                 "`CONFIG SET history-time 1h`");
+    }
+    return STATUS_OK;
+}
+
 static enum status close_source(struct switchover *w)
 {
     uint64_t bytes = 0;
@@ -422,7 +457,7 @@ static enum status close_source(struct switchover *w)
                              ", or with --abort");
     enum status s = run_steps(&w->source, demote);
     s = s == STATUS_OK ? transfer(w, &bytes) : s;
-    s = s == STATUS_OK ? cut(&w->standby, NULL) : s;
+    s = s == STATUS_OK ? cut(&w->standby, warn_without_history) : s;
     s = s == STATUS_OK ? run_steps(&w->source, hand_over) : s;
     w->has_handed_over = s == STATUS_OK;
     return s;
@@ -433,12 +468,13 @@ static enum status back_out(struct switchover *w, enum status s)
 {
     struct error *error = &w->result->error;
     if (w->has_handed_over) {
-        return error_advise(error,
-                            s,
-                            "the standby has all writes, but may not have opened; " GO_ON);
+        return error_advise(
+            error,
+            s,
+            "the source has handed over, but the standby may not have opened; " GO_ON);
     }
     if (!w->may_be_demoted) {
-        return error_advise(error, s, "the source goes on taking writes");
+        return error_advise(error, s, "this run has left the source as it was");
     }
     if (!has_ended(w->standby.replay) && undo(w) == STATUS_OK) {
         return error_advise(error, s, "the source takes writes again");
@@ -449,7 +485,7 @@ static enum status back_out(struct switchover *w, enum status s)
 static enum status switch_over(struct switchover *w)
 {
     enum status s = run_steps(&w->standby, look);
-    s = s == STATUS_OK ? run_steps(&w->source, look) : s;
+    s = s == STATUS_OK ? reach_source(w) : s;
     s = s == STATUS_OK ? find_state(w) : s;
     if (s != STATUS_OK) {
         return s;
@@ -466,11 +502,38 @@ static enum status switch_over(struct switchover *w)
     return s == STATUS_OK ? s : back_out(w, s);
 }
 
+/* A standby that is lost may be away, or an empty cluster may have taken its addresses. */
+static enum status check_not_promoted(struct switchover *w, const struct loading_order *demotion)
+{
+    struct error *error = &w->result->error;
+    enum status s = run_steps(&w->standby, look);
+    if (has_ended(w->standby.replay)) {
+        return error_set(error,
+                         STATUS_EXISTS,
+                         "somebody has promoted or restored the cluster of --connect, so the "
+                         "source stays closed");
+    }
+    name_demotion(w, demotion->number);
+    if (s == STATUS_OK && !bytes_equal_text(loading_id(demotion), w->id)) {
+        bool is_empty = w->standby.replay->restore.survey.count == 0 &&
+                        memcmp(w->standby.cluster, w->source.cluster, BACKUP_ID_BYTES) != 0;
+        s = error_set(error,
+                      is_empty ? STATUS_IO : STATUS_EXISTS,
+                      "the cluster of --connect is not the standby of this switch-over");
+    }
+    if (s != STATUS_IO && s != STATUS_BUSY) {
+        return s;
+    }
+    (void)error_advise(error, s, "make sure that nobody promotes the standby, or has done so");
+    w->options->restore.note(error->text);
+    return STATUS_OK;
+}
+
 static enum status abort_switchover(struct switchover *w)
 {
     const struct loading_state *source = &w->source.replay->restore.survey.decided;
     struct error *error = &w->result->error;
-    enum status s = run_steps(&w->source, look);
+    enum status s = reach_source(w);
     w->result->was_complete = s == STATUS_OK && !loading_shuts_out(source);
     if (s != STATUS_OK || w->result->was_complete) {
         return s;
@@ -482,23 +545,16 @@ static enum status abort_switchover(struct switchover *w)
             "%s",
             source->order.is_demotion
                 ? "the source has handed over already; run this without --abort. If the standby is "
-                  "lost for good, `dougong restore --promote --accept-loss` opens the source"
+                  "lost for good, " OPEN_SOURCE
                 : "the cluster of --source has begun no switch-over");
     }
-    s = run_steps(&w->standby, look);
-    if (s == STATUS_IO || s == STATUS_BUSY) {
-        w->options->restore.note(error->text);
-    } else if (s != STATUS_OK) {
+    s = check_not_promoted(w, &source->order);
+    if (s != STATUS_OK) {
         return s;
-    }
-    if (has_ended(w->standby.replay)) {
-        return error_set(error,
-                         STATUS_EXISTS,
-                         "somebody has promoted the standby, so the source stays closed");
     }
     w->number = source->order.number;
     w->result->lock_delay_ms = source->order.lock_delay_ms;
-    bytes_copy(w->id, loading_id(&source->order));
+    w->id[bytes_copy(w->id, loading_id(&source->order)).size] = '\0';
     return blame(&w->source, undo(w));
 }
 

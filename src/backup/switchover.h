@@ -27,6 +27,7 @@ struct switchover_result {
     uint64_t lock_delay_ms; /* with which a cluster has opened */
     unsigned full_copies;
     bool was_complete;  /* There was nothing left to do. */
+    bool lacks_source;  /* It could not connect to that, or log in. */
     struct error error; /* It also says which cluster takes writes now. */
 };
 

@@ -497,7 +497,7 @@ static enum status check_no_loss(struct timeline *t,
     if (loss == NULL || t->accepts_loss) {
         return STATUS_OK;
     }
-    t->refused_ms = at->time_ms;
+    t->refused_ms = moment_data_ms(at);
     return error_set(
         t->error,
         STATUS_INCOMPLETE,
@@ -527,8 +527,11 @@ static enum status open_successor(struct timeline *t,
             }
             return s;
         }
+        /* The directory may have gone back together with its cluster, which check_end reports. */
+        bool has_loss = moment_find_loss(at, backup_chain_manifest(f->chain)) != NULL;
         timeline_close(t, f);
-        bool is_outdated = is_same_cluster(&base, at) && f->moment.operations < at->operations;
+        bool is_outdated =
+            is_same_cluster(&base, at) && (has_loss || f->moment.operations < at->operations);
         s = is_outdated ? STATUS_NOT_FOUND
                         : error_set(t->error,
                                     STATUS_INVALID,
@@ -579,10 +582,11 @@ static enum status check_end(struct timeline *t, const struct moment *at)
         return s;
     }
     if (last->sequence <= at->sequence || first_of(t, at->sequence + 1) != NULL) {
-        return error_set(t->error,
-                         STATUS_INCOMPLETE,
-                         "no delta leads from the standby's moment to %s",
-                         backup_file_name(*last).text);
+        return error_set(
+            t->error,
+            STATUS_INCOMPLETE,
+            "no delta leads from the standby's moment to %s, so it needs " TIMELINE_NEXT_FULL,
+            backup_file_name(*last).text);
     }
     ensure(t->listing.files != NULL);
     return check_gap(t, at->sequence, t->listing.files[seek(t, at->sequence + 1)], TIMELINE_LATEST);
@@ -633,8 +637,8 @@ enum status timeline_spanning_delta(struct timeline *t,
     }
     return error_set(t->error,
                      STATUS_INCOMPLETE,
-                     "no delta leads on from the moment of the switch-over, so the standby needs "
-                     "the next full backup");
+                     "no delta leads on from the moment of the switch-over, so the standby "
+                     "needs " TIMELINE_NEXT_FULL);
 }
 
 enum status timeline_later_full(struct timeline *t,

@@ -18,6 +18,7 @@
 #define TIMELINE_MERGED_MAX 1024u
 /* A review only counts further faults. With a wrong key, each file has one. */
 #define TIMELINE_FAULTS_SHOWN 20u
+#define TIMELINE_NEXT_FULL "the next full backup; SIGUSR1 makes `backup --follow` take one now"
 #define TIMELINE_DECIDE                                                                            \
     "with --accept-loss, `dougong restore DIR --promote` opens the standby as it is, and "         \
     "--follow lets it lose them too"

@@ -114,9 +114,9 @@ enum level {
     /* A cluster can be demoted to the standby of its own standby. */
     LEVEL_SWITCHOVER = 25,
     LEVEL_CHECKED_LOADS = 25,  /* A cluster stays closed from a flush to the load that follows. */
-    LEVEL_STANDBY_READS = 25,  /* A standby serves its earlier moment while it applies a delta. */
+    LEVEL_STANDBY_READS = 25,  /* A standby serves reads while it applies a large delta. */
     LEVEL_SHARED_HISTORY = 25, /* A busy group may use the history-size that others leave. */
-    LEVEL_KEY_CHECKS = 25,     /* Health reports say whether a node's key would still open it. */
+    LEVEL_FEED_SCOPES = 25,    /* A position of the change feed names its reader's rights. */
     LEVEL_NEWEST = LEVEL_SWITCHOVER,
 };
 

@@ -180,6 +180,11 @@ enum status options_parse_switchover(struct command_line *line, struct options_s
             "name the cluster that takes writes now with --source, and its standby with --connect");
     }
     o->has_lock_delay = has_value(&p, "--lock-delay");
+    if (o->aborts && o->has_lock_delay) {
+        return options_refuse(
+            &line->error,
+            "--abort takes no --lock-delay: locks wait until the earlier ones would have ended");
+    }
     s = options_settle_access(&o->source, &line->error);
     if (s != STATUS_OK) {
         return options_blame_source("--source", s, &line->error);

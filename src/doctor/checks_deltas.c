@@ -57,7 +57,8 @@ void check_delta_old(const struct exam *e, struct finding *f)
 static void describe_standby(const struct exam *e, struct finding *f, bool is_overdue)
 {
     const uint64_t *figures = of_standby(e->checkup);
-    if (figures != NULL && (figures[HEALTH_STANDBY_AGE_MS] > OVERDUE_MS) == is_overdue) {
+    if (figures != NULL && figures[HEALTH_IS_SWITCHING_OVER] == 0 &&
+        (figures[HEALTH_STANDBY_AGE_MS] > OVERDUE_MS) == is_overdue) {
         buf_printf(&f->what,
                    "The cluster is a standby, whose data is %" PRIu64 " s old.",
                    figures[HEALTH_STANDBY_AGE_MS] / SECOND_MS);
@@ -80,5 +81,15 @@ void check_source_loss(const struct exam *e, struct finding *f)
     if (figures != NULL && figures[HEALTH_REFUSES_LOSS] != 0) {
         buf_append_text(&f->what,
                         "The standby has stopped, because its source may have lost writes.");
+    }
+}
+
+void check_switchover(const struct exam *e, struct finding *f)
+{
+    const uint64_t *figures = of_standby(e->checkup);
+    if (figures != NULL && figures[HEALTH_IS_SWITCHING_OVER] != 0) {
+        buf_printf(&f->what,
+                   "A switch-over stopped all writes %" PRIu64 " s ago, and has not finished.",
+                   figures[HEALTH_STANDBY_AGE_MS] / SECOND_MS);
     }
 }

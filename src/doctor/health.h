@@ -100,7 +100,8 @@ enum health_figure {
     HEALTH_KEY_STATE,           /* enum health_key */
     HEALTH_IS_DISK_SHORT,       /* It is below two reserves, and the policy evicts (EVICT-13). */
     HEALTH_AWAITS_FIRST_DELTA,
-    HEALTH_REFUSES_LOSS, /* Its standby does not follow the source from its moment. */
+    HEALTH_REFUSES_LOSS,      /* Its standby does not follow the source from its moment. */
+    HEALTH_IS_SWITCHING_OVER, /* It is a source that has closed, but not handed over. */
     HEALTH_FIGURE_COUNT
 };
 

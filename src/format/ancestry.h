@@ -14,6 +14,7 @@
 #define ANCESTORS_MAX 64u
 
 struct ancestry {
+    uint64_t copied_ms; /* A standby has no later writes than of this time; otherwise it is 0. */
     uint32_t recovered; /* the epoch of the map of the last recovery, or 0 */
     uint32_t count;
     struct {

@@ -280,6 +280,7 @@ struct delta_ages {
     uint64_t standby_ms;
     bool awaits_first;
     bool refuses_loss;
+    bool is_switching_over;
     bool is_standby;
 };
 
@@ -362,8 +363,8 @@ uint64_t node_limit_share(const struct node *node);
 /* node_loading.c */
 /* Returns the id of the load that keeps a replica of this node closed, or nothing. */
 struct bytes node_loading(const struct node *node);
-/* Returns true while the cluster is a standby, with the source's time of its moment. */
-bool node_standby(const struct node *node, uint64_t *out_moment_ms);
+/* Returns the latest order of the load while the cluster is a standby, and otherwise NULL. */
+const struct loading_order *node_standby(const struct node *node);
 enum replication_role node_role(const void *owner);
 void node_loading_flush(struct node *node);
 

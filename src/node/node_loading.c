@@ -18,22 +18,20 @@ struct bytes node_loading(const struct node *node)
     return bytes_of_text("");
 }
 
-bool node_standby(const struct node *node, uint64_t *out_moment_ms)
+const struct loading_order *node_standby(const struct node *node)
 {
-    const struct loading_delta *latest = NULL;
+    const struct loading_order *latest = NULL;
     if (loading_is_standby(&node->asked_load)) {
-        latest = &node->asked_load.order.delta;
-        *out_moment_ms = latest->moment.time_ms;
+        latest = &node->asked_load.order;
     }
     group_set_each(g, &node->held) {
         const struct loading_state *load = shard_loading_state(node->groups[g].shard);
         if (loading_is_standby(load) &&
-            (latest == NULL || load->order.delta.decided > latest->decided)) {
-            latest = &load->order.delta;
-            *out_moment_ms = latest->moment.time_ms;
+            (latest == NULL || load->order.delta.decided > latest->delta.decided)) {
+            latest = &load->order;
         }
     }
-    return latest != NULL;
+    return latest;
 }
 
 enum replication_role node_role(const void *owner)
@@ -46,7 +44,7 @@ enum replication_role node_role(const void *owner)
     if (!takes_deltas) {
         return REPLICATION_MASTER;
     }
-    return node_standby(node, &(uint64_t){0}) ? REPLICATION_REPLICA : REPLICATION_SYNCING;
+    return node_standby(node) != NULL ? REPLICATION_REPLICA : REPLICATION_SYNCING;
 }
 
 const struct loading_state *node_led_loading(const struct node *node,

@@ -4,13 +4,13 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/random.h>
 #include <unistd.h>
 
 #include "backup/follow.h"
 #include "backup/take.h"
 #include "backup/versions.h"
 #include "config/options_backup.h"
+#include "verbs/entropy.h"
 #include "verbs/files/directory.h"
 #include "verbs/files/input.h"
 #include "verbs/files/key_file.h"
@@ -113,9 +113,7 @@ static enum status attempt(struct job *j, struct error *error)
     struct backup_take_options take = {.base = j->options.since != NULL ? &j->base : NULL,
                                        .versions = &j->versions.source,
                                        .may_be_partial = j->options.may_be_partial};
-    if (getentropy(take.id, sizeof take.id) != 0) {
-        return error_set(error, STATUS_IO, "the system has no random numbers");
-    }
+    entropy_draw(NULL, take.id, sizeof take.id);
     struct backup_writer *writer = output_create_writer(j->output, j->key.secret);
     enum status s = backup_take(&j->link.port, writer, &take);
     s = s == STATUS_OK ? output_commit(j->output, error) : s;
@@ -179,13 +177,6 @@ static enum status run(struct job *j, struct error *error)
 /* ---- following ------------------------------------------------------------------------------- */
 
 static volatile sig_atomic_t is_stop_wanted;
-
-static void draw(void *owner, uint8_t *out_bytes, size_t size)
-{
-    (void)owner;
-    int result = getentropy(out_bytes, size);
-    ensure(result == 0);
-}
 
 /* Deltas are too many for a line each. One is shown only as the sign that they work again. */
 static void on_written(void *owner, const struct backup_writer *writer)
@@ -280,7 +271,7 @@ static enum status follow(struct job *j, struct error *error)
                                             .full_every_ms = j->options.full_every_ms,
                                             .keep_ms = j->options.keep_ms,
                                             .owner = j,
-                                            .random = draw,
+                                            .random = entropy_draw,
                                             .written = on_written,
                                             .warn = on_warning,
                                             .wants_full = wants_full,

@@ -57,7 +57,7 @@ enum status moments_review(struct backup_directory *d,
 enum status moments_check_until(struct backup_directory *d, const char *until, struct error *error)
 {
     struct backup_listing listing = {0};
-    struct backup_file named;
+    struct backup_file named = {0};
     uint64_t until_ms = 0;
     uint64_t last_ms = 0;
     bool has_named = false;

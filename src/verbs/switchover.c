@@ -3,9 +3,9 @@
 
 #include <signal.h>
 #include <stdio.h>
-#include <sys/random.h>
 
 #include "config/options_backup.h"
+#include "verbs/entropy.h"
 #include "verbs/files/temporary.h"
 #include "verbs/net/link.h"
 #include "verbs/progress.h"
@@ -14,13 +14,6 @@
 
 /* Writes may be waiting, so a cluster that is away gets less time than in a restore. */
 #define PATIENCE_MS 20000u
-
-static void draw(void *owner, uint8_t *out_bytes, size_t size)
-{
-    (void)owner;
-    int result = getentropy(out_bytes, size);
-    ensure(result == 0);
-}
 
 static enum status create_file(void *owner,
                                struct backup_sink **out_sink,
@@ -68,7 +61,7 @@ static int run(const struct options_switchover *o, struct asker *source, struct 
                     .note = progress_note},
         .has_lock_delay = o->has_lock_delay,
         .owner = &file,
-        .random = draw,
+        .random = entropy_draw,
         .create_file = create_file,
     };
     /* A terminal that goes away must not leave both clusters closed. */
@@ -80,6 +73,8 @@ static int run(const struct options_switchover *o, struct asker *source, struct 
     progress_end();
     if (s == STATUS_OK) {
         report(o, &result);
+    } else if (result.lacks_source) {
+        s = options_blame_source("--source", s, &result.error);
     }
     temporary_close(&file);
     link_deinit(&links[0]);

@@ -229,9 +229,11 @@ static bool open_groups(struct catalog_routine *routine,
                         enum loading_phase phase)
 {
     bool empties = state->order.phase == LOAD_ABORTING || loading_is_flush(&state->order);
+    bool may_have_staged = !loading_can_be_undone(&state->order);
     return load_tell_groups(routine, state->order, phase) &&
            (!empties || routine_flush_libraries(routine)) &&
-           routine_ask_metadata(routine, COMMAND_ID_DEL, STAGED_KEY, (struct bytes[2]){{0}}) &&
+           (!may_have_staged ||
+            routine_ask_metadata(routine, COMMAND_ID_DEL, STAGED_KEY, (struct bytes[2]){{0}})) &&
            load_decide(routine, state, phase);
 }
 

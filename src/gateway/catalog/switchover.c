@@ -128,10 +128,13 @@ static void read_ancestry(struct catalog_routine *routine)
                  bytes_of_text("WITHSCORES")},
         .optional_count = 1,
     };
-    if (!routine_ask_group(routine, &range)) {
+    struct loading_state load;
+    if (!load_read_state(routine, &load) || !routine_ask_group(routine, &range)) {
         return;
     }
-    struct ancestry a = {.recovered = map != NULL ? (*map)->recovered : 0};
+    struct ancestry a = {.recovered = map != NULL ? (*map)->recovered : 0,
+                         .copied_ms =
+                             loading_is_standby(&load) ? load.order.delta.moment.time_ms : 0};
     struct bytes rest = routine->call.rest;
     while (a.count < ANCESTORS_MAX && take_number(&rest, &a.ancestors[a.count].branch) &&
            take_number(&rest, &a.ancestors[a.count].time_ms)) {

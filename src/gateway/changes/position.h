@@ -15,7 +15,7 @@ struct feed_position {
     struct history_position at;
     struct history_position target; /* a cut that lies ahead (FEED-4), or without groups */
     bool is_whole;                  /* The reply that brought this position has said so. */
-    bool has_scope;                 /* Builds without LEVEL_SHARED_HISTORY could not read one. */
+    bool has_scope;                 /* Builds without LEVEL_FEED_SCOPES could not read one. */
     struct feed_scope scope;
 };
 

@@ -61,7 +61,7 @@ void feed_take_scope(struct feed_reader *r)
     bool is_bound = p->has_scope && (p->scope.taker == 0 || p->scope.taker == user);
     r->has_other_rights =
         is_bound && p->scope.keys != now.keys && p->scope.prefixed != now.prefixed;
-    p->has_scope |= q->level >= LEVEL_SHARED_HISTORY;
+    p->has_scope |= q->level >= LEVEL_FEED_SCOPES;
     p->scope = now;
     q->user = (struct bytes){0};
 }

@@ -112,7 +112,7 @@ static void write_status(struct node *node, int resp, struct buf *reply)
         .blocks = node_blocking_times(node),
         .copies = map_copies(node->cluster.map),
         .failures_tolerated = cluster_failures_tolerated(&node->cluster),
-        .is_standby = node_standby(node, &(uint64_t){0}),
+        .is_standby = node_standby(node) != NULL,
         .uptime_s = (env_now_us(node->env) - node->server.started_us) / SECOND_US,
     };
     for (uint32_t g = 0; g < node_groups(node); g++) {

@@ -221,6 +221,7 @@ static void note_deltas(struct node *node, uint64_t *figures)
     figures[HEALTH_STANDBY_AGE_MS] = ages.standby_ms;
     figures[HEALTH_AWAITS_FIRST_DELTA] = ages.awaits_first;
     figures[HEALTH_REFUSES_LOSS] = ages.refuses_loss;
+    figures[HEALTH_IS_SWITCHING_OVER] = ages.is_switching_over;
 }
 
 static void list_peers(const struct cluster *c, struct buf *out)

@@ -61,14 +61,16 @@ static uint64_t age_ms(const struct node *node, uint64_t time_ms)
 struct delta_ages node_delta_ages(struct node *node)
 {
     struct delta_ages ages = {0};
-    uint64_t moment_ms = 0;
+    const struct loading_order *standby = node_standby(node);
     look(node, &node->last_delta, LAST_DELTA_KEY);
     ages.every_ms = node->last_delta.every_ms;
     ages.delta_ms = ages.every_ms > 0 ? age_ms(node, node->last_delta.wall_ms) : 0;
-    ages.is_standby = node_standby(node, &moment_ms);
-    ages.standby_ms = ages.is_standby ? age_ms(node, moment_ms) : 0;
+    ages.is_standby = standby != NULL;
     ages.awaits_first = node->last_delta.is_awaited;
-    if (ages.is_standby) {
+    if (standby != NULL) {
+        uint64_t moment_ms = standby->delta.moment.time_ms;
+        ages.standby_ms = age_ms(node, moment_ms);
+        ages.is_switching_over = loading_can_be_undone(standby);
         look(node, &node->refused_loss, REFUSED_LOSS_KEY);
         ages.refuses_loss = moment_ms > 0 && node->refused_loss.wall_ms == moment_ms;
     }

@@ -96,7 +96,7 @@ def test_clients_read_and_an_undecided_delta_is_dropped() -> None:
     check_refused(sender.client.call("SET", "a", 1), "READONLY", "a write of the sender")
     check_says(sender.call("COMMIT", "x", sender.attempt, sender.size + 1), "all records")
     check_says(sender.call("BEGIN", "x", 1, 3, 1, 0, 0), "another moment")
-    check_says(sender.call("BEGIN", "x", 2, "m" * 65, 1, 0, 0), "too long")
+    check_says(sender.call("BEGIN", "x", 2, "m" * 129, 1, 0, 0), "too long")
     check_says(sender.call("BEGIN", "x", 2, 3, 1, 0, 1 << 19), "out of range")
     for kind in "USERS", "LIBRARIES":
         check_says(sender.call("STORE", sender.attempt, kind, "x"), "no sense")

@@ -9,6 +9,7 @@ import subprocess
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import helpers  # noqa: F401
 import zk
@@ -18,6 +19,7 @@ from lib import BINARY, check, check_eq, free_port, long, run, sample_or_all, se
 from lib import wait_until
 from members import SETTLE_SECONDS, VERB_SECONDS, Members, check_says
 from relay import CLIENT, Relay
+from released import VERSION_0_3, binary_of
 
 WATCHDOG_SECONDS = 900
 SOURCES = "src/backup/", "src/shard/loading/", "src/gateway/catalog/", "src/verbs/switchover.c"
@@ -36,6 +38,23 @@ def make_standby(source, node):
     node.call("FLUSHALL")
     with source.followed(), standby(node, source.folder) as tool:
         tool.wait_said("and follows")
+
+
+def image_of(node):
+    node.stop()
+    image = shutil.copytree(node.data, f"{temp_dir()}/image")
+    node.start()
+    return image
+
+
+def go_back(node, image):
+    node.stop()
+    node.data = image
+    node.start()
+
+
+def wait_refused(node, code):
+    wait_until(lambda: code in str(node.call("SET", "k", 1)), SETTLE_SECONDS, code)
 
 
 def check_roles(source, other):
@@ -61,7 +80,7 @@ def test_there_and_back_while_all_tools_run():
             check_says(switch(a, b), "no write is lost", "grants locks in 600 s")
             check_says(client.read(), "READONLY")
         check_eq(read_all(b), read_all(a), "the keys")
-        check("lock-delay" not in doctor(a), "the standby has a finding about locks")
+        check(not re.search("lock-delay|has not finished", doctor(a)), "a needless finding")
         check_says(switch(a, b), "nothing was done")
         check_says(switch(a, b, "--abort", status=1), "handed over")
         load = re.search(rb"standby-\w{16}-\w{16}", a.call("DOUGONG", "LOAD", "STATE"))[0]
@@ -85,8 +104,8 @@ def test_there_and_back_while_all_tools_run():
         check_eq(session.ok(zk.get("/kept"))[0], b"data", "the znode")
 
 
-def test_a_promotion_needs_the_last_delta():
-    source, node = Source(Members(1, 1)), new_node()
+def promote_after_the_last_delta(source):
+    node = new_node()
     promote = node.verb_words("restore", source.folder, "--promote")
     make_standby(source, node)
     words = source.node.verb_words("backup", "--follow", source.folder, "--every", "1h")
@@ -115,6 +134,10 @@ def test_a_promotion_needs_the_last_delta():
     check_eq(node.call("INCR", "orders"), 4, "the orders")
 
 
+def test_a_promotion_needs_the_last_delta():
+    promote_after_the_last_delta(Source(Members(1, 1)))
+
+
 def test_deltas_cannot_stop_unnoticed():
     source = Source(Members(1, 1))
     node = source.node
@@ -137,7 +160,7 @@ def check_waits_for_decision(source, node, tool, cause):
     check_says(node.verb("restore", source.folder, "--promote", status=1), cause)
     wait_until(lambda: "lost writes" in doctor(node), SETTLE_SECONDS, "the doctor's finding")
     if sample_or_all(False, True):
-        check_says(switch(source.node, node, status=1), cause, "goes on taking writes")
+        check_says(switch(source.node, node, status=1), cause, "as it was")
     check_eq(node.call("GET", "order"), b"paid", "the standby's key")
     with standby(node, source.folder, "--accept-loss"):
         wait_reply(node, "GET order", None)
@@ -147,16 +170,12 @@ def check_waits_for_decision(source, node, tool, cause):
 def test_a_standby_does_not_follow_old_disks():
     source, node = Source(Members(1, 2)), new_node()
     make_standby(source, node)
-    source.node.stop()
-    image = shutil.copytree(source.node.data, f"{temp_dir()}/image")
-    source.node.start()
+    image = image_of(source.node)
     with standby(node, source.folder) as tool:
         with source.followed():
             source.do("SET order paid")
             wait_reply(node, "GET order", b"paid")
-        source.node.stop()
-        source.node.data = image
-        source.node.start()
+        go_back(source.node, image)
         # The history is then longer than it was, and begins behind the last file.
         source.do("CONFIG SET history-time 0", "CONFIG SET history-time 1h")
         source.do(*[f"SET later:{number} 1" for number in range(20)])
@@ -194,7 +213,7 @@ def test_the_source_opens_again_if_the_standby_is_lost():
     source.do("ACL SETUSER keeper on >secret +@admin +time -acl|setuser ~*")
     make_standby(source, node)
     said = switch(a, node, "--user", "keeper", "--pass", "secret", status=1)
-    check_says(said, "NOPERM", "goes on taking writes")
+    check_says(said, "NOPERM", "as it was")
     with Relay() as relay:
         relay.link(CLIENT, 1, 200)
         far = f"127.0.0.1:{relay.route(CLIENT, 1, a.port)}"
@@ -209,12 +228,75 @@ def test_the_source_opens_again_if_the_standby_is_lost():
                 a.stop()
                 a.start()
                 check_says(a.verb("restore", "--promote", status=1), "unfinished switch-over")
-                check_says(switch(a, node, "--abort"), "the source takes writes")
+                check_says(doctor(a), "has not finished")
+                check_says(switch(a, a, "--abort", status=1), "not the standby")
+                check_says(switch(a, node, "--abort"), "the source takes writes", "nobody promotes")
             node.start()
             check_roles(a, node)
     source.do("CONFIG SET history-time 0", "DEL k", "CONFIG SET history-time 1h")
     check_says(switch(a, node), "all data is copied")
     check_eq(read_all(node), read_all(a), "the keys")
+
+
+@long(*SOURCES)
+def test_a_standby_does_not_follow_old_disks_with_their_directory():
+    source, node = Source(Members(1, 1)), new_node()
+    make_standby(source, node)
+    image = image_of(source.node)
+    files = shutil.copytree(source.folder, Path(temp_dir(), "files"))
+    source.do("SET order paid")
+    with source.followed(), standby(node, source.folder):
+        wait_reply(node, "GET order", b"paid")
+    count, source.folder = len(source.files()), files
+    go_back(source.node, image)
+    with source.followed():
+        wait_until(lambda: len(source.files()) > count, SETTLE_SECONDS, "more files than before")
+        for more, text in ([], "old disks"), (["--accept-loss"], "SIGUSR1"):
+            with standby(node, source.folder, *more) as tool:
+                tool.wait_said(text)
+    check_eq(node.call("GET", "order"), b"paid", "the standby's key")
+
+
+@long(*SOURCES)
+def test_no_outdated_cluster_opens_after_the_hand_over():
+    source, b, second = Source(Members(1, 1)), new_node(), new_node()
+    a = source.node
+    make_standby(source, b)
+    image = image_of(b)
+    source.do("SET order paid")
+    with source.followed(), standby(second, source.folder):
+        switch(a, b)
+        wait_reply(second, "GET order", b"paid")
+        check_says(second.verb("restore", source.folder, "--promote", status=1), "still arriving")
+    b.call("CONFIG", "SET", "history-time", 0)
+    check_says(switch(b, a, status=1), "history")
+    check_says(a.verb("restore", "--promote", status=1), "since it handed over")
+    go_back(b, image)
+    check_says(switch(a, b, status=1), "old disks", "opens the source")
+    a.verb("restore", "--promote", "--accept-loss")
+    check_roles(a, b)
+    check_eq(a.call("GET", "order"), b"paid", "the order")
+
+
+@long(*SOURCES)
+def test_a_source_with_full_disks_hands_over():
+    for factor in 2, 1000:
+        source, node = Source(Members(1, 2)), new_node()
+        make_standby(source, node)
+        source.do("SET order paid")
+        source.node.stop()
+        source.node.options += ["--disk-reserve", str(shutil.disk_usage(node.data).free * factor)]
+        source.node.start()
+        wait_refused(source.node, "MISCONF")
+        switch(source.node, node)
+        check_eq(node.call("GETDEL", "order"), b"paid", "the order")
+
+
+@long(*SOURCES)
+def test_a_promotion_sees_the_writes_of_an_older_source():
+    cluster = Members(1, 1)
+    cluster.nodes[0].binary = binary_of(VERSION_0_3)
+    promote_after_the_last_delta(Source(cluster))
 
 
 class Payers:

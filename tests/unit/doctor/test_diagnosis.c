@@ -526,5 +526,9 @@ TEST(a_standby_is_behind_after_five_minutes)
           FIGURES([HEALTH_IS_STANDBY] = 1,
                   [HEALTH_LIMIT_BYTES] = 100,
                   [HEALTH_LIMIT_USED_BYTES] = 111));
+    FINDS("2 switchover-unfinished",
+          FIGURES([HEALTH_IS_STANDBY] = 1, [HEALTH_IS_SWITCHING_OVER] = 1));
+    FINDS("1 source-lost-writes standby",
+          FIGURES([HEALTH_IS_STANDBY] = 1, [HEALTH_REFUSES_LOSS] = 1));
     FINDS("1 standby-behind", FIGURES([HEALTH_IS_STANDBY] = 1, [HEALTH_STANDBY_AGE_MS] = 300001));
 }
