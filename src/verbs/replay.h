@@ -2,7 +2,7 @@
 #ifndef VERBS_REPLAY_H
 #define VERBS_REPLAY_H
 
-#include "backup/replay.h"
+#include "backup/replay/replay.h"
 #include "config/options_backup.h"
 
 /* Returns true if the options ask for one of them. */

@@ -1,5 +1,5 @@
 /* `dougong switchover` lets a standby and its source change roles. */
-#include "backup/switchover.h"
+#include "backup/replay/switchover.h"
 
 #include <signal.h>
 #include <stdio.h>

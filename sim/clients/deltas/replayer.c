@@ -1,6 +1,6 @@
 #include "sim/clients/deltas/replayer.h"
 
-#include "backup/replay.h"
+#include "backup/replay/replay.h"
 #include "base/mem.h"
 #include "sim/checkers/znodes/images.h"
 

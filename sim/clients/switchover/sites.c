@@ -1,7 +1,7 @@
 #include "sim/clients/switchover/sites.h"
 
 #include "backup/follow.h"
-#include "backup/replay.h"
+#include "backup/replay/replay.h"
 #include "base/mem.h"
 
 #define EVERY_MS_MIN 1000u

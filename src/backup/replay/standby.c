@@ -2,7 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "backup/replay_internal.h"
+#include "backup/replay/internal.h"
 
 #define GAP_MS 30000u
 #define YIELD_MS 1000u

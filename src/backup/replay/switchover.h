@@ -3,8 +3,8 @@
  * takes its deltas straight from one cluster to the other. Both store how far it has come, so the
  * same call goes on where a killed one has ended.
  */
-#ifndef BACKUP_SWITCHOVER_H
-#define BACKUP_SWITCHOVER_H
+#ifndef BACKUP_REPLAY_SWITCHOVER_H
+#define BACKUP_REPLAY_SWITCHOVER_H
 
 #include "backup/restore.h"
 

@@ -3,8 +3,8 @@
  * full backup, and then has the cluster apply deltas. The cluster stores which moment it has, so
  * the same call goes on where a killed one has ended. Failures are those of backup/restore.h.
  */
-#ifndef BACKUP_REPLAY_H
-#define BACKUP_REPLAY_H
+#ifndef BACKUP_REPLAY_REPLAY_H
+#define BACKUP_REPLAY_REPLAY_H
 
 #include "backup/restore.h"
 #include "backup/timeline.h"

@@ -2,12 +2,12 @@
  * As in restore.c, each attempt asks the cluster where it is and goes on from there. One attempt
  * takes one step: it fills the cluster from a full backup, has a delta applied, or ends the load.
  */
-#include "backup/replay.h"
+#include "backup/replay/replay.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "backup/replay_internal.h"
+#include "backup/replay/internal.h"
 #include "backup/take.h"
 #include "backup/timestamp.h"
 #include "base/mem.h"

@@ -2,8 +2,8 @@
 #ifndef BACKUP_REPLAY_INTERNAL_H
 #define BACKUP_REPLAY_INTERNAL_H
 
-#include "backup/bookmark.h"
-#include "backup/replay.h"
+#include "backup/replay/bookmark.h"
+#include "backup/replay/replay.h"
 #include "backup/restore_steps.h"
 #include "backup/settings.h"
 #include "base/list.h"
@@ -133,7 +133,7 @@ MUST_CHECK enum status replay_take_steps(struct replay *r,
 MUST_CHECK enum status replay_note_end(struct replay *r, enum status s);
 MUST_CHECK enum status replay_flush(struct replay *r);
 
-/* replay_preflight.c */
+/* preflight.c */
 /* Implements restore.check_data: for the path if there is one, and otherwise for the open file. */
 void replay_check_data(struct restore *restore,
                        const struct preflight_limits *l,
@@ -146,7 +146,7 @@ MUST_CHECK enum status replay_fit_file(struct replay *r);
 /* Refuses a standby that would evict keys, or announces that it will. It changes nothing. */
 MUST_CHECK enum status replay_check_promotion(struct replay *r);
 
-/* replay_standby.c */
+/* standby.c */
 /* Takes a step towards the directory's last moment. Returns NOT_FOUND there. */
 MUST_CHECK enum status replay_advance(struct replay *r);
 /* Says what a failure means for the operator of a standby. */

@@ -1,4 +1,4 @@
-#include "backup/bookmark.h"
+#include "backup/replay/bookmark.h"
 
 #include "base/crc.h"
 

@@ -10,13 +10,13 @@
  * The source's metadata group decides either step 4 or the undoing of step 2, and never both. So
  * at most one cluster takes writes, however many tools run or die (SWITCH-1).
  */
-#include "backup/switchover.h"
+#include "backup/replay/switchover.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "backup/follow.h"
-#include "backup/replay_internal.h"
+#include "backup/replay/internal.h"
 #include "backup/take_internal.h"
 #include "base/level.h"
 #include "base/mem.h"

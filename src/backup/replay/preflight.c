@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "backup/footprint.h"
-#include "backup/replay_internal.h"
+#include "backup/replay/internal.h"
 #include "doctor/health.h"
 
 static bool is_too_large(const struct timeline *t, const struct timeline_file *f)

@@ -2,7 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "backup/replay_internal.h"
+#include "backup/replay/internal.h"
 
 /* A source's clock may be ahead by this without showing it, as its files take time to come. */
 #define HIDDEN_LEAD_MS UINT64_C(60000)

@@ -1,6 +1,6 @@
 /* A cluster that takes deltas keeps a bookmark for the tools, as the name of its moment. */
-#ifndef BACKUP_BOOKMARK_H
-#define BACKUP_BOOKMARK_H
+#ifndef BACKUP_REPLAY_BOOKMARK_H
+#define BACKUP_REPLAY_BOOKMARK_H
 
 #include "backup/moment.h"
 #include "format/loading.h"
