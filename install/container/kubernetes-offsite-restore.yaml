@@ -21,7 +21,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       initContainers:
         - name: rclone
-          image: docker.io/rclone/rclone:1.73
+          image: rclone/rclone:1.73
           command: [sh, /script/dougong-offsite, fetch, /data/deltas, $(REMOTE)]
           env:
             - name: REMOTE

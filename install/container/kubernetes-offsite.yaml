@@ -33,7 +33,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       initContainers:
         - name: rclone
-          image: docker.io/rclone/rclone:1.73
+          image: rclone/rclone:1.73
           # As a sidecar (Kubernetes 1.29) it stops last, and so sends the last delta too.
           restartPolicy: Always
           command: [sh, /script/dougong-offsite, follow, /data/deltas, $(REMOTE)]
