@@ -46,9 +46,11 @@ static void check_disks(struct timeline *t, const struct preflight_limits *l, st
 }
 
 /* This tries the merges that will be sent in place of deltas with too large a value (LOAD-17). */
-static void check_records(struct replay *r, const struct preflight_limits *l, struct error *all)
+static void check_records(const struct replay *r,
+                          struct timeline *t,
+                          const struct preflight_limits *l,
+                          struct error *all)
 {
-    struct timeline *t = &r->timeline;
     uint64_t checked = 0; /* the sequence of the last moment */
     for (size_t i = t->path_count; i-- > 0;) {
         struct timeline_file *f = &t->path[i];
@@ -67,13 +69,53 @@ static void check_records(struct replay *r, const struct preflight_limits *l, st
     }
 }
 
+/* A copy that is under way may have a gap, and then the path ends before that. */
+static enum status find_path_from(struct timeline *t, struct moment at)
+{
+    enum status s = timeline_list(t);
+    for (struct timeline_file f; s == STATUS_OK && timeline_next_delta(t, &at, &f) == STATUS_OK;) {
+        at = f.moment;
+        timeline_close(t, &f);
+    }
+    s = s == STATUS_OK ? timeline_find_path(t, at.time_ms) : s;
+    return s == STATUS_OK ? timeline_open(t, t->path) : s;
+}
+
+/* Nothing is deleted for a standby that would stop at a delta that is there already (LOAD-16). */
+static void check_path_ahead(struct replay *r, const struct preflight_limits *l, struct error *all)
+{
+    const struct timeline *own = &r->timeline; /* A path would end its merges. */
+    struct timeline t = {.directory = own->directory,
+                         .secret = own->secret,
+                         .error = own->error,
+                         .held_files_max = own->held_files_max,
+                         .merged_max = own->merged_max,
+                         .accepts_loss = own->accepts_loss,
+                         .record_bytes_max = own->record_bytes_max};
+    if (find_path_from(&t, r->file.moment) == STATUS_OK) {
+        bool keeps_limit = r->options->restore.keeps_settings ||
+                           backup_chain_summary(t.path->chain)->settings.limit.version == 0;
+        bool has_objected = r->needs.counted_bytes > l->maxmemory;
+        if (keeps_limit && !has_objected) {
+            preflight_check_maxmemory(l, t.path->moment_bytes, all);
+        }
+        check_disks(&t, l, all);
+        check_records(r, &t, l, all);
+    } else {
+        error_join(all, t.error->code, t.error->text);
+    }
+    timeline_deinit(&t);
+}
+
 void replay_check_data(struct restore *restore, const struct preflight_limits *l, struct error *all)
 {
     struct replay *r = replay_of(restore);
     r->timeline.record_bytes_max = preflight_record_bytes_max(l->element_bytes);
     if (r->timeline.path_count > 0) {
         check_disks(&r->timeline, l, all);
-        check_records(r, l, all);
+        check_records(r, &r->timeline, l, all);
+    } else if (r->file.chain != NULL && must_flush(r)) {
+        check_path_ahead(r, l, all);
     } else if (r->file.chain != NULL) {
         preflight_check_backup(l, r->file.chain, r->options->restore.note, all);
     }

@@ -3,6 +3,7 @@
 
 import contextlib
 import os
+import shutil
 import struct
 import threading
 from pathlib import Path
@@ -107,18 +108,26 @@ def test_rights_and_memory_are_checked_first() -> None:
         check_refused(f"-{lack}", ["restore", source.folder], lack)
     check_refused("-time", ["restore", source.folder, "--follow"], "+time")
     check_refused("-exec", ["import", dump, "--skip"], "exec")
+    copy = Path(shutil.copytree(source.folder, Path(temp_dir(), "copy")))
+    for file in copy.glob("0*"):
+        if file.name > blocked:
+            file.unlink()
     for words in (
         ["restore", backup],
+        ["restore", copy, "--follow"],
         ["restore", source.folder, "--until", blocked],
         ["import", dump],
     ):
         check_refused("-info", words, '"jobs"', '"job:7"', "--memory-limit")
     done(small, "CONFIG", "SET", "maxmemory", "1mb")
     check_refused("-info -config", ["import", dump, "--skip"], "maxmemory")
+    check_refused("", ["restore", copy, "--follow", "--keep-settings"], "a maxmemory of")
     done(small, "CONFIG", "SET", "maxmemory", 0)
     check_says(small.verb("import", dump, "--skip", *flush), "imported keys: 1", "left out: 2")
     small.verb("restore", source.folder, "--flush")
     check_eq(small.call("LRANGE", "jobs", 0, -1), [b"first"], "the jobs")
+    with standby(small, source.folder, "--flush", "--accept-loss") as tool:
+        tool.wait_said("and follows")
 
 
 def wait_warned(node: Member) -> None:
@@ -164,7 +173,8 @@ def test_disks_are_checked_by_the_compressed_size() -> None:
         node.data = disk.data
         cluster.start()
         done(node, "SET", "kept", 1)
-        for words in ("restore", backup), ("restore", source.folder), ("import", dump):
+        replay = "restore", source.folder
+        for words in ("restore", backup), replay, (*replay, "--follow"), ("import", dump):
             check_says(node.verb(*words, "--flush", status=1), "disks are full at")
             check_eq(node.call("GET", "kept"), b"1", f"the key after {words}")
         node.verb("restore", source.folder, "--until", fitting, "--flush")
