@@ -2,6 +2,8 @@
  * USAGE. */
 #include "keyspace/estimate.h"
 
+#include <math.h>
+
 #include "keyspace/bands.h"
 #include "keyspace/hash.h"
 #include "keyspace/set.h"
@@ -13,17 +15,27 @@
 #define ITEM_BYTES 4u
 #define PLACE_BYTES 4u
 #define NUMBER_BYTES 8u
-#define TIMER_BYTES (NUMBER_BYTES + ITEM_BYTES + 17u)
+#define TIMER_BYTES (NUMBER_BYTES + ITEM_BYTES + TIMER_KEY_BYTES)
 #define SCORED_BYTES (1u + NUMBER_BYTES)
-/* A root has at most about one byte of links for so many of the items below it. */
-#define BYTES_PER_LINK_BYTE 96u
-#define BYTES_PER_LONG_LINK_BYTE 28u
+#define LONG_NAME_BYTES_MIN 255u
+#define LONG_SIZE_BYTES 4u
+#define NAME_IN_KEY_BYTES_MAX 64u
+#define TIMER_KEY_BYTES 17u
+#define OWNED_KEY_BYTES 30u
+/* Leaves that only grow are half full, or a quarter if large items split them unevenly. */
+#define MEAN_LEAF_BYTES_MIN (BLOCK_BYTES_MAX / 4)
+
+static uint64_t stored_bytes_of(uint64_t name_bytes)
+{
+    return name_bytes + (name_bytes >= LONG_NAME_BYTES_MIN ? LONG_SIZE_BYTES : 0);
+}
 
 void estimate_add_element(struct estimate *e, const struct element_parts *element)
 {
     size_t longer = MAX(element->name.size, element->value.size);
     int64_t number = 0;
-    e->bytes += element->name.size + element->value.size;
+    e->bytes += stored_bytes_of(element->name.size) + element->value.size;
+    e->bytes += element->score == 0 && signbit(element->score) ? 1u : 0u;
     e->count++;
     e->expiring += element->expires_ms != 0;
     e->has_text = e->has_text || !bytes_to_i64(element->name, &number);
@@ -38,12 +50,17 @@ void estimate_add_part(struct estimate *e, enum estimate_part part, uint64_t siz
         unsigned copies;
     } parts[] = {
         [ESTIMATE_ENTRY] = {1, 17, 1},
-        [ESTIMATE_GROUP] = {1, 31, 2},
-        [ESTIMATE_CONSUMER] = {2, 44, 3},
-        [ESTIMATE_PENDING] = {2, 76, 0},
+        [ESTIMATE_GROUP] = {1, 33, 1},
+        [ESTIMATE_CONSUMER] = {2, 46, 2},
+        [ESTIMATE_PENDING] = {2, 78, 0},
     };
     e->count += parts[part].items;
-    e->bytes += parts[part].fixed_bytes + parts[part].copies * size;
+    e->bytes += parts[part].fixed_bytes + parts[part].copies * stored_bytes_of(size);
+    e->pending += part == ESTIMATE_PENDING;
+    if (part != ESTIMATE_ENTRY) {
+        e->bytes += MIN(size, NAME_IN_KEY_BYTES_MAX);
+        e->longest = MAX(e->longest, size);
+    }
 }
 
 static uint64_t item_bytes_of(const struct estimate *e, enum object_type type)
@@ -68,6 +85,21 @@ static uint64_t item_bytes_of(const struct estimate *e, enum object_type type)
     return plain;
 }
 
+static uint64_t longest_key_of(const struct estimate *e, enum object_type type)
+{
+    uint64_t named = SCORED_BYTES + MIN(e->longest, NAME_IN_KEY_BYTES_MAX);
+    if (type == OBJECT_TYPE_STREAM) {
+        return MAX(named, OWNED_KEY_BYTES);
+    }
+    if (type == OBJECT_TYPE_HASH) {
+        return e->expiring > 0 ? TIMER_KEY_BYTES : PLACE_BYTES;
+    }
+    if (type == OBJECT_TYPE_ZSET) {
+        return named;
+    }
+    return type == OBJECT_TYPE_SET ? NUMBER_BYTES : 0;
+}
+
 uint64_t estimate_total(const struct estimate *e,
                         enum object_type type,
                         struct bytes key,
@@ -80,8 +112,8 @@ uint64_t estimate_total(const struct estimate *e,
     };
     uint64_t bytes = item_bytes_of(e, type);
     if (type != OBJECT_TYPE_STRING) {
-        bool has_long_keys = type == OBJECT_TYPE_ZSET || type == OBJECT_TYPE_STREAM;
-        uint64_t links = bytes / (has_long_keys ? BYTES_PER_LONG_LINK_BYTE : BYTES_PER_LINK_BYTE);
+        uint64_t link_bytes = ITEM_BYTES + BLOCK_LINK_BYTES + longest_key_of(e, type);
+        uint64_t links = bytes / MEAN_LEAF_BYTES_MIN * link_bytes;
         if (bytes + BLOCK_HEADER_BYTES > BLOCK_BYTES_MAX) {
             bytes += EXTENT_BYTES + MIN(links, BLOCK_BYTES_MAX);
         }

@@ -1,7 +1,7 @@
 /*
  * An estimate says what bands_bytes_of will count for a value of which only the elements are known,
- * as in a dump of Redis. It is exact but for the links in the root of a tree, where it errs
- * upwards.
+ * as in a dump of Redis. It is an upper bound, since a cluster may be emptied on its word. Most of
+ * the excess is for the links in the root of a tree.
  */
 #ifndef KEYSPACE_ESTIMATE_H
 #define KEYSPACE_ESTIMATE_H
@@ -14,6 +14,7 @@ struct estimate {
     uint64_t count;
     uint64_t longest;
     uint64_t expiring;
+    uint64_t pending;
     bool has_text; /* Not all names are integers. */
 };
 

@@ -182,7 +182,7 @@ static void survey_key(struct traversal *p, const struct rdb_item *item)
 static uint64_t counted_bytes(const struct rdb_item *item)
 {
     bool is_stored = item->kind == RDB_ITEM_KEY && item->obstacle == NULL;
-    return is_stored ? estimate_total(&item->estimate, item->type, item->key, item->expires_ms) : 0;
+    return is_stored ? recreate_counted_bytes(item) : 0;
 }
 
 static void survey_item(struct traversal *p, const struct rdb_item *item)

@@ -9,6 +9,7 @@
 #define ELEMENT_WEIGHT 128u
 /* One in so many pending entries has its place noted. */
 #define PENDING_STRIDE 64u
+#define STAND_IN_BYTES 10u /* of its body */
 /* A node counts at most this for a batch that is not full, and for a key and a checkpoint. */
 #define BATCH_MEMORY_BYTES (2 * BATCH_WEIGHT + 2 * LIMIT_KEY_BYTES)
 
@@ -252,6 +253,18 @@ bool recreate_is_whole(const struct rdb_item *item, uint64_t whole_weight)
 {
     return item->weight <= whole_weight && item->value.bytes.size <= whole_weight &&
            !item->is_miscounted;
+}
+
+/* Stand-ins that are trimmed count until they are swept, which may be after the load. */
+uint64_t recreate_counted_bytes(const struct rdb_item *item)
+{
+    struct estimate e = item->estimate;
+    if (item->type == OBJECT_TYPE_STREAM && !recreate_is_whole(item, RECREATE_WHOLE_WEIGHT)) {
+        for (uint64_t i = 0; i <= e.pending; i++) {
+            estimate_add_part(&e, ESTIMATE_ENTRY, STAND_IN_BYTES);
+        }
+    }
+    return estimate_total(&e, item->type, item->key, item->expires_ms);
 }
 
 bool recreate_check_memory(struct rdb_item *item, const struct preflight_limits *limits)

@@ -24,5 +24,7 @@ bool recreate_is_whole(const struct rdb_item *item, uint64_t whole_weight);
 bool recreate_check_memory(struct rdb_item *item, const struct preflight_limits *limits);
 /* The item has no obstacle. Returns false if `flush` has, or if the file has failed. */
 MUST_CHECK bool recreate_key(const struct recreation *r, const struct rdb_item *item);
+/* Returns the most that maxmemory will count for a key. */
+uint64_t recreate_counted_bytes(const struct rdb_item *item);
 
 #endif

@@ -4,7 +4,7 @@
 import re
 import subprocess
 from pathlib import Path
-from typing import Any
+from typing import Any, Iterator
 
 import helpers  # noqa: F401
 from lib import BINARY, check, check_eq, long, run, temp_dir, wait_until
@@ -91,6 +91,19 @@ def test_a_restore_must_fit_to_the_byte() -> None:
     check_eq(counted_bytes(new), size, "what is there")
 
 
+def check_estimate(node: Member, commands: Any, excess: float) -> None:
+    with node.client(SETTLE_SECONDS) as client:
+        client.pipeline([("CONFIG", "SET", "maxmemory", 0), ("FLUSHALL",), *commands])
+    dump = file_of("export", backup(node))
+    done(node, "FLUSHALL")
+    done(node, "CONFIG", "SET", "maxmemory", 1)
+    estimate = refused_bytes(node, "import", dump)
+    done(node, "CONFIG", "SET", "maxmemory", estimate)
+    node.verb("import", dump)
+    size = counted_bytes(node)
+    check(size <= estimate <= size * excess + 200, f"{commands[0][0]}: {estimate} for {size}")
+
+
 def test_an_import_knows_its_size_beforehand() -> None:
     node = lone()
     pairs = [word for n in range(2000) for word in (n, f"name:{n}")]
@@ -104,16 +117,34 @@ def test_an_import_knows_its_size_beforehand() -> None:
         [("ZADD", "k", *pairs), ("ZADD", "small", *pairs[:250])],
         [*stream, "XGROUP CREATE k g 0".split(), "XREADGROUP GROUP g c STREAMS k >".split()],
     ):
-        with node.client() as client:
-            client.pipeline([("CONFIG", "SET", "maxmemory", 0), ("FLUSHALL",), *commands])
-        dump = file_of("export", backup(node))
-        done(node, "FLUSHALL")
-        done(node, "CONFIG", "SET", "maxmemory", 1000)
-        estimate = refused_bytes(node, "import", dump)
-        done(node, "CONFIG", "SET", "maxmemory", estimate)
-        node.verb("import", dump)
-        size = counted_bytes(node)
-        check(size <= estimate <= size * 1.04 + 200, f"{commands[0][0]}: {estimate} for {size}")
+        check_estimate(node, commands, 1.04)
+
+
+def shapes(count: int, size: int) -> Iterator[list[Any]]:
+    names = [f"{n * 7919 % count}".rjust(size if n % 4 else 1, "x") for n in range(count)]
+    for key in "k", "long" * 200:
+        yield [("SET", f"{key}{n}", names[n], "EX", 9999) for n in range(min(count, 50))]
+    for words in "RPUSH k", "SADD k", "PFADD k", "ZADD k -0", "XADD k * field":
+        yield [(*words.split(), name) for name in names]
+    yield [("HSET", "k", name, 1) for name in names]
+    yield [("HSETEX", "k", "EX", 9999, "FIELDS", 1, name, name) for name in names]
+    yield [("XGROUP", "CREATE", "k", name, 0, "MKSTREAM") for name in names[:300]]
+    stream: list[Any] = [("XADD", "k", "*", name, 1) for name in names]
+    for group in "ab":
+        stream += [("XGROUP", "CREATE", "k", group, 0)]
+        for name in names[:100]:
+            stream += [("XREADGROUP", "GROUP", group, name, "COUNT", 60, "STREAMS", "k", ">")]
+    yield stream
+    if count > 100:  # It goes in pieces, with stand-ins for the pending entries.
+        yield [*stream, ("XTRIM", "k", "MAXLEN", 0), ("XADD", "k", "*", "large", "x" * 2_200_000)]
+
+
+@long("src/keyspace/", "src/migrate/", "src/command/rdb/")
+def test_no_shape_is_larger_than_its_estimate() -> None:
+    node = lone()
+    for count, size, copies in (3, 1, 99), (70, 60, 30), (9, 2040, 9), (6000, 1, 0), (3000, 999, 0):
+        for commands in shapes(count, size):
+            check_estimate(node, [*commands, *[("COPY", "k", n) for n in range(copies)]], 1.15)
 
 
 def three_states(binary: str) -> tuple[Member, Path, Path, Path]:
