@@ -25,10 +25,14 @@
 
 /* A rolling restart takes the frozen groups away, and the backup then starts over. */
 #define ATTEMPTS_MAX 3u
+#define KEY_CHECK_EVERY_MS 1000u
 
 struct job {
     struct options_backup options;
     struct key_file key;
+    uint64_t key_checked_ms;
+    bool is_key_missing;
+    bool is_key_replaced;
     struct backup_manifest base;
     struct temporary versions; /* of the base */
     struct link link;
@@ -108,6 +112,32 @@ static void warn_if_plain(const struct job *j, struct node_disks disks)
     }
 }
 
+/* Fails if the key's file has another key by now. It may be away while it is deployed anew. */
+static enum status check_key(struct job *j, struct error *error)
+{
+    struct options_data_key from = {.file = j->options.key_file};
+    struct error why;
+    enum status s =
+        j->key.is_stored ? key_file_compare(j->key.secret, "key", &from, &why) : STATUS_OK;
+    j->key_checked_ms = ask_now_ms();
+    if (s == STATUS_CORRUPT) {
+        j->is_key_replaced = true;
+        return error_set(error,
+                         STATUS_INVALID,
+                         "--key-file %s has another key than at the start, which does not open "
+                         "what was written; %s",
+                         from.file,
+                         j->options.follows ? "put the old key back, or begin a new directory"
+                                            : "take the backup again");
+    }
+    if (s != STATUS_OK && !j->is_key_missing) {
+        progress_end();
+        usage_warn("%s; only the key that it had opens the backups", why.text);
+    }
+    j->is_key_missing = s != STATUS_OK;
+    return STATUS_OK;
+}
+
 static enum status attempt(struct job *j, struct error *error)
 {
     struct backup_take_options take = {.base = j->options.since != NULL ? &j->base : NULL,
@@ -116,6 +146,7 @@ static enum status attempt(struct job *j, struct error *error)
     entropy_draw(NULL, take.id, sizeof take.id);
     struct backup_writer *writer = output_create_writer(j->output, j->key.secret);
     enum status s = backup_take(&j->link.port, writer, &take);
+    s = s == STATUS_OK ? check_key(j, error) : s;
     s = s == STATUS_OK ? output_commit(j->output, error) : s;
     progress_end();
     if (s == STATUS_OK) {
@@ -254,13 +285,16 @@ static enum status step(struct job *j, struct backup_follower *f, struct backup_
         warn_if_plain(j, disks);
         directory_keep_free(d, j->options.has_keep_free ? j->options.keep_free : disks.free_bytes);
     }
-    return backup_follower_step(f);
+    bool is_key_due = ask_now_ms() >= j->key_checked_ms + KEY_CHECK_EVERY_MS;
+    enum status s = is_key_due ? check_key(j, &j->link.port.error) : STATUS_OK;
+    return s == STATUS_OK ? backup_follower_step(f) : s;
 }
 
 /* A new process reads the password again, makes its directory anew, and may be of a newer build. */
 static bool is_final(const struct job *j, enum status s)
 {
-    return s == STATUS_UNSUPPORTED || (s == STATUS_MALFORMED && !j->has_written) ||
+    return j->is_key_replaced || s == STATUS_UNSUPPORTED ||
+           (s == STATUS_MALFORMED && !j->has_written) ||
            (s == STATUS_INVALID && (!j->has_written || j->link.is_refused));
 }
 
@@ -300,6 +334,7 @@ static enum status follow(struct job *j, struct error *error)
                          s,
                          "there is no last delta, so the latest writes may be in no file");
     }
+    s = s == STATUS_OK ? check_key(j, error) : s;
     backup_follower_destroy(f);
     directory_close(options.directory);
     return s;
@@ -319,6 +354,11 @@ int backup_run(struct command_line *line)
     }
     if (asker_init(&a, &j.options.access, line) != STATUS_OK) {
         return usage_refuse(&line->error);
+    }
+    if (j.key.secret.size > 0 && !j.key.is_stored) {
+        usage_warn("--key-file %s is no file that stays, so there is no proof that its key can be "
+                   "had again; try `dougong backup --verify`",
+                   j.options.key_file);
     }
     link_init(&j.link, &a, "backing up");
     struct error *error = &j.link.port.error;

@@ -256,6 +256,30 @@ def test_a_break_gets_a_full_backup_and_a_stranger_nothing() -> None:
     check_eq(follower.files(), before, "the files")
 
 
+def test_a_key_that_may_be_lost_is_reported() -> None:
+    node = Members(1, 1, HISTORY).start().nodes[0]
+    key = Path(temp_dir(), "key")
+    for is_stopped in False, True:
+        key.write_text("the first key")
+        with Follower(node, "--key-file", key) as follower:
+            said = follower.output.read_text
+            if not is_stopped:
+                key.unlink()
+                wait_until(lambda: "the key that it had" in said(), VERB_SECONDS, "a warning")
+                follower.catch_up()
+            key.write_text("the second key")
+            if is_stopped:
+                follower.process.terminate()
+            check_eq(follower.process.wait(VERB_SECONDS), 1, "the exit status")
+            check_says(said(), "put the old key back")
+    once = "backup", key.with_name("backup"), "--key-file"
+    check_says(node.verb(*once, "/proc/sys/kernel/random/uuid", status=1), "another key")
+    check(not once[1].exists(), "there is a backup that nothing opens")
+    words = node.verb_words(*once, "/dev/stdin")
+    piped = subprocess.run(words, input=b"a piped key", capture_output=True, timeout=VERB_SECONDS)
+    check(piped.returncode == 0 and b"no proof" in piped.stderr, f"{piped}")
+
+
 def test_pruning_relies_only_on_a_sound_full_backup() -> None:
     node = Members(1, 1, HISTORY).start().nodes[0]
     with Follower(node, "--full-every", "50ms") as follower:
