@@ -41,12 +41,15 @@ def fetch(db: sqlite3.Connection, keys: list[bytes]) -> None:
     try:
         for key, value in zip(keys, call("MGET", *keys) if keys else []):
             put(db, key, value)
-    except ResponseError:
-        if len(keys) == 1:
+    except ResponseError as error:
+        if len(keys) > 1:
+            # Together the values may be too large for one reply.
+            fetch(db, keys[::2])
+            fetch(db, keys[1::2])
+        elif "permissions to access" in str(error):
+            put(db, keys[0], None)  # SCAN also lists keys that the user may not read.
+        else:
             raise
-        # Together the values may be too large for one reply.
-        fetch(db, keys[::2])
-        fetch(db, keys[1::2])
 
 
 def apply(db: sqlite3.Connection, changes: list[Any]) -> bool:

@@ -296,8 +296,8 @@ def test_a_cancelled_wait_loses_no_change(cluster):
 
 
 @contextmanager
-def mirroring(cluster, path):
-    nodes = ",".join(f"127.0.0.1:{node.port}" for node in cluster.nodes)
+def mirroring(cluster, path, login=""):
+    nodes = ",".join(f"{login}127.0.0.1:{node.port}" for node in cluster.nodes)
     argv = [ROOT / "examples/mirror.py", path, "account:"]
     env = {**os.environ, "NODES": nodes}
     with subprocess.Popen(argv, env=env, stdout=subprocess.PIPE, preexec_fn=die_with_parent) as p:
@@ -345,6 +345,11 @@ def test_the_mirror_outlasts_kills_a_flush_and_a_gap(cluster):
             check(b"GONE" in program.stdout.readline(), "the gap is not noticed")
             pass_on(c, b"account:anew", b"1")
             check_equal(c)
+        c.call("ACL", "SETUSER", "mirror", "on", ">secret", "~*", "+@read")
+        with mirroring(cluster, path, "mirror:secret@"):
+            pass_on(c, b"account:anew", b"2")
+            c.call("ACL", "SETUSER", "mirror", "resetkeys", "~account:anew")
+            wait_until(lambda: rows() == {b"account:anew": b"2"}, TEST_SECONDS, "revoked rows go")
         c.call("CONFIG", "SET", "history-value-bytes", 0)
         with transfers(cluster), mirroring(cluster, path), closing(sqlite3.connect(path)) as db:
             c.call("SET", "account:busy", 1)
