@@ -11,16 +11,22 @@
 #define FILE_EVERY_US (2 * SECOND_US)
 /* A vault logs each run of a command, and may charge for it. So only the doctor gets it sooner. */
 #define COMMAND_EVERY_US (600 * SECOND_US)
-#define COMMAND_WANTED_EVERY_US (10 * SECOND_US)
+/* A console asks all the time, and gets this rate once it has used up the burst. */
+#define WANTED_EVERY_US (10 * SECOND_US)
+#define WANTED_BURST 10u
+/* One run of the doctor asks through each node. */
+#define WANTED_APART_US (250 * MS_US)
 
 /*
  * A mount or a vault may hang, so each look has a thread that nobody waits for, not even a stop.
  * That is why the watch is static, and has copies of what the thread reads.
  */
 static struct {
+    struct env *env; /* NULL while nothing is watched */
     enum health_key state;
+    uint64_t looks;
     uint64_t looked_us;
-    bool is_wanted;
+    uint64_t paid_us;       /* At their rate, the wanted looks would have lasted until then. */
     atomic_bool is_looking; /* While it is set, the thread owns the rest. */
     struct blob *secret;
     struct blob *origin; /* the path or the command, with its zero */
@@ -47,6 +53,8 @@ static void start_look(void)
     sigset_t before;
     (void)sigfillset(&all);
     (void)pthread_sigmask(SIG_SETMASK, &all, &before);
+    watch.looks++;
+    watch.looked_us = env_now_us(watch.env);
     atomic_store(&watch.is_looking, true);
     if (pthread_create(&thread, NULL, look, NULL) == 0) {
         (void)pthread_detach(thread);
@@ -83,14 +91,6 @@ static void take_result(struct env *env)
     }
 }
 
-static uint64_t interval_us(void)
-{
-    if (!watch.is_command) {
-        return FILE_EVERY_US;
-    }
-    return watch.is_wanted ? COMMAND_WANTED_EVERY_US : COMMAND_EVERY_US;
-}
-
 /* A pipe gives its key only once, and the first sibling looks for all. */
 void key_watch_tick(const struct configuration *c, struct env *env)
 {
@@ -99,23 +99,38 @@ void key_watch_tick(const struct configuration *c, struct env *env)
         atomic_load(&watch.is_looking)) {
         return;
     }
-    if (watch.secret == NULL) {
+    if (watch.env == NULL) {
         const char *origin = from->command != NULL ? from->command : from->file;
+        watch.env = env;
         watch.secret = blob_copy(c->data_key.secret);
         watch.origin = blob_copy(bytes_of(origin, strlen(origin) + 1));
         watch.is_command = from->command != NULL;
         watch.looked_us = env_now_us(env);
     }
     take_result(env);
-    if (env_now_us(env) >= watch.looked_us + interval_us()) {
-        watch.looked_us = env_now_us(env);
-        watch.is_wanted = false;
+    uint64_t every_us = watch.is_command ? COMMAND_EVERY_US : FILE_EVERY_US;
+    if (env_now_us(env) >= watch.looked_us + every_us) {
         start_look();
     }
 }
 
-enum health_key key_watch_state(bool wants_news)
+enum health_key key_watch_state(void)
 {
-    watch.is_wanted = watch.is_wanted || wants_news;
     return watch.state;
+}
+
+uint64_t key_watch_refresh(void)
+{
+    if (watch.env == NULL || atomic_load(&watch.is_looking)) {
+        return watch.looks;
+    }
+    take_result(watch.env);
+    uint64_t now_us = env_now_us(watch.env);
+    bool is_fresh = watch.looks > 0 && now_us < watch.looked_us + WANTED_APART_US;
+    if (is_fresh || watch.paid_us >= now_us + WANTED_BURST * WANTED_EVERY_US) {
+        return 0;
+    }
+    watch.paid_us = MAX(watch.paid_us, now_us) + WANTED_EVERY_US;
+    start_look();
+    return watch.looks;
 }

@@ -7,7 +7,8 @@
 
 /* Call it on the loop about once a second. It never waits for the file or the command. */
 void key_watch_tick(const struct configuration *c, struct env *env);
-/* Implements node_options.key_state. */
-enum health_key key_watch_state(bool wants_news);
+/* These implement node_options.key_state and refresh_key. */
+enum health_key key_watch_state(void);
+uint64_t key_watch_refresh(void);
 
 #endif

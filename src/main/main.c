@@ -195,6 +195,7 @@ static struct node_options node_options_of(const struct configuration *c, struct
         .requirepass = options->requirepass,
         .data_secret.bytes = c->data_key.secret,
         .key_state = key_watch_state,
+        .refresh_key = key_watch_refresh,
         .describe_process = process_describe,
         .count_files = process_count_files,
         .stop_wanted = on_stop_wanted,

@@ -110,7 +110,9 @@ struct node_options {
     /* Supplies process facts for INFO. It may be NULL. */
     void (*describe_process)(struct node_process *out);
     /* Returns what the last look at the secret's origin has found. It may be NULL. */
-    enum health_key (*key_state)(bool wants_news);
+    enum health_key (*key_state)(void);
+    /* Asks for a new look, and returns HEALTH_KEY_LOOK. It is set together with key_state. */
+    uint64_t (*refresh_key)(void);
     /* Returns how many files are open, or 0, and gets their limit. It may be NULL. */
     uint64_t (*count_files)(uint64_t *out_max);
     /* This runs at the end of a turn in which a client sent SHUTDOWN or the node was removed, and

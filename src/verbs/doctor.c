@@ -20,6 +20,8 @@
 #define ROOM_TRIES 60u
 #define ROOM_PAUSE_US 50000u
 #define CALL_TIMEOUT_MS 3000u
+#define KEY_PATIENCE_MS 5000u
+#define KEY_PAUSE_US 150000u
 
 enum outcome {
     OUTCOME_UNREACHABLE,
@@ -264,6 +266,41 @@ static enum status visit_all(struct visits *all, struct error *error)
     return STATUS_OK;
 }
 
+/* Returns the number of a look at the node's data key whose result some report lacks, or 0. */
+static uint64_t running_look(const struct visits *all, uint32_t node)
+{
+    uint64_t first = 0;
+    for (uint32_t i = 0; i < all->count; i++) {
+        const struct health *h = all->at[i]->checkup.nodes[node].health;
+        uint64_t look = h != NULL ? h->figures[HEALTH_KEY_LOOK] : 0;
+        if (look != 0 && (first == 0 || look < first)) {
+            first = look;
+        }
+    }
+    return first;
+}
+
+/* The first question has made the nodes fetch their keys, but they answer at once (SEAL-7). */
+static enum status await_keys(struct visits *all, struct error *error)
+{
+    uint64_t awaited[LIMIT_NODES + 1];
+    uint64_t until_ms = ask_now_ms() + KEY_PATIENCE_MS;
+    enum status s = STATUS_OK;
+    for (uint32_t n = 1; n <= LIMIT_NODES; n++) {
+        awaited[n] = running_look(all, n);
+    }
+    for (uint32_t n = 1; n <= LIMIT_NODES; n++) {
+        while (s == STATUS_OK && awaited[n] != 0 && running_look(all, n) == awaited[n] &&
+               ask_now_ms() < until_ms) {
+            (void)usleep(KEY_PAUSE_US);
+            free_visits(all);
+            *all = (struct visits){.asker = all->asker};
+            s = visit_all(all, error);
+        }
+    }
+    return s;
+}
+
 /* ---- the announced addresses ----------------------------------------------------------------- */
 
 /* Only in Cluster mode must an address lead to one node. Others may be shared or balanced. */
@@ -430,6 +467,7 @@ static enum status examine(struct asker *a,
     struct visits all = {.asker = a};
     struct diagnosis diagnosis = {0};
     enum status s = visit_all(&all, &a->error);
+    s = s == STATUS_OK && !o->is_watching ? await_keys(&all, &a->error) : s;
     s = s == STATUS_OK ? diagnose(&all, &diagnosis, &a->error) : s;
     s = s == STATUS_OK ? show(a, &diagnosis, o) : s;
     *out_verdict = diagnosis.verdict;

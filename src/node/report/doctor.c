@@ -72,7 +72,8 @@ static void note_machine(struct node *node, uint64_t *figures)
     }
     figures[HEALTH_IS_ENCRYPTED] = node_data_key(node) != NULL;
     if (node->options.key_state != NULL) {
-        figures[HEALTH_KEY_STATE] = node->options.key_state(true);
+        figures[HEALTH_KEY_LOOK] = node->options.refresh_key();
+        figures[HEALTH_KEY_STATE] = node->options.key_state();
     }
     figures[HEALTH_IS_DISK_FULL] = node_is_out_of_space(node);
     if (node->disk_evictions.keys > 0) {

@@ -67,6 +67,8 @@ def test_a_replaced_key_is_noticed() -> None:
 def test_a_command_is_watched_and_delays_no_stop() -> None:
     script = Path(key_file("echo open sesame"))
     server = Server(node_options=["--data-key-command", f". {script}"]).start()
+    script.write_text("sleep 0.5; echo new sesame")
+    expect([BINARY, "doctor", "--connect", f"127.0.0.1:{server.port}"], 1, "another data key")
     script.write_text("exit 1")
     wait_key_lost(server, "no longer fetch")
 
