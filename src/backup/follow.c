@@ -17,8 +17,12 @@
 #define FULL_RETRY_MS (5 * MINUTE_MS)
 /* Full backups between which no delta succeeds become rarer, up to this interval. */
 #define BREAK_PAUSE_MS_MAX (60 * MINUTE_MS)
-/* The directory may have 100,000 files, so it is listed only this often. */
+/* Old files are pruned this often. */
 #define SURVEY_MS (10 * MINUTE_MS)
+/* The directory may have 100,000 files, so the time between two looks for a removal grows. */
+#define LOOK_FILES_PER_MS 2u
+/* Somebody who moves all files away must not cause a full backup with each cut. */
+#define REMOVAL_PAUSE_MS MINUTE_MS
 /* A gap between two cuts ages the earlier files by no more than this, beyond the interval. */
 #define GAP_MS_MAX (60 * MINUTE_MS)
 /* After a failure, the next cut does not wait for a longer interval than this. */
@@ -60,12 +64,14 @@ struct backup_follower {
     uint64_t holding_since_ms;
     uint64_t cut_due_ms;
     uint64_t survey_due_ms;
+    uint64_t look_due_ms;
     uint64_t check_pause_ms;
     uint64_t break_due_ms;  /* No new chain begins earlier. */
     uint64_t full_retry_ms; /* 0 unless the last full backup has failed */
     bool has_resumed;
-    bool has_base; /* A delta may build on `last`. */
-    bool has_cut;  /* It has seen the cluster of its directory. */
+    bool lacks_chain; /* Nothing new can be restored until the next full backup. */
+    bool has_base;    /* A delta may build on `last`. */
+    bool has_cut;     /* It has seen the cluster of its directory. */
     bool is_connected;
 };
 
@@ -330,7 +336,8 @@ static void write_delta_between(struct backup_follower *f)
 static enum status copy_with_pauses(struct backup_follower *f, struct take *t)
 {
     /* No moment depends on a periodic full backup, so a stop does not wait for one. */
-    t->must_pause = f->is_holding ? NULL : f->options.is_stopping;
+    bool is_needed = f->is_holding || f->lacks_chain;
+    t->must_pause = is_needed ? NULL : f->options.is_stopping;
     t->owner = f->options.owner;
     for (;;) {
         /* The nodes may have given the last one up because of a long pause. */
@@ -339,7 +346,7 @@ static enum status copy_with_pauses(struct backup_follower *f, struct take *t)
         if (s != STATUS_INCOMPLETE) {
             return s;
         }
-        if (!f->is_holding && is_stopping(f)) {
+        if (!is_needed && is_stopping(f)) {
             return refuse_stopped(f);
         }
         f->is_connected = t->retry.is_connected;
@@ -391,6 +398,7 @@ static enum status write_full(struct backup_follower *f, struct take *t)
         return s;
     }
     f->full_retry_ms = 0;
+    f->lacks_chain = false;
     f->full = backup_file_of(&t->manifest);
     note(f, t, "DONE", t->id);
     return STATUS_OK;
@@ -401,7 +409,7 @@ static bool is_full_due(const struct backup_follower *f, uint64_t time_ms)
 {
     uint64_t apart_ms = MAX(time_ms, f->full.time_ms) - MIN(time_ms, f->full.time_ms);
     return (f->full.sequence == 0 || apart_ms >= f->options.full_every_ms) &&
-           now_ms(f) >= f->full_retry_ms && !is_stopping(f);
+           now_ms(f) >= f->full_retry_ms && (f->lacks_chain || !is_stopping(f));
 }
 
 static enum status write_files(struct backup_follower *f)
@@ -435,6 +443,29 @@ static void find_full(struct backup_follower *f, const struct backup_listing *li
 {
     const struct backup_file *full = retention_current_full(listing);
     f->full = full != NULL && full->sequence != f->damaged ? *full : (struct backup_file){0};
+    f->lacks_chain = f->full.sequence == 0;
+}
+
+/* Notices if somebody has removed a file that the next delta would need. */
+static enum status look_for_removal(struct backup_follower *f)
+{
+    struct error *error = &f->link->error;
+    struct backup_listing listing = {0};
+    if (!f->has_base || f->lacks_chain) {
+        return STATUS_OK;
+    }
+    enum status s = backup_directory_list(f->options.directory, &listing, error);
+    f->look_due_ms = now_ms(f) + listing.count / LOOK_FILES_PER_MS;
+    if (s == STATUS_OK && (retention_current_full(&listing) == NULL ||
+                           listing.files[listing.count - 1].sequence < f->sequence)) {
+        (void)error_set(error, STATUS_INCOMPLETE, "a file of the latest chain has been removed");
+        warn(f, "a full backup is needed", *error);
+        f->lacks_chain = true;
+        f->full.sequence = 0;
+        f->look_due_ms += REMOVAL_PAUSE_MS;
+    }
+    backup_listing_deinit(&listing);
+    return s;
 }
 
 /* Only a whole file is a base. An earlier one still tells whose directory this is. */
@@ -544,7 +575,6 @@ static void check_chain(struct backup_follower *f, const struct backup_listing *
     f->unchecked = 0;
 }
 
-/* This also notices if somebody has removed a file that the latest moment needs. */
 static void survey(struct backup_follower *f)
 {
     struct backup_listing listing = {0};
@@ -575,6 +605,9 @@ enum status backup_follower_step(struct backup_follower *f)
         return STATUS_OK;
     }
     enum status s = f->has_resumed ? STATUS_OK : resume(f);
+    if (s == STATUS_OK && now_ms(f) >= f->look_due_ms) {
+        (void)look_for_removal(f); /* A survey reports a listing that fails. */
+    }
     s = s == STATUS_OK ? write_files(f) : s;
     struct error error = f->link->error;
     if ((s == STATUS_OK || s == STATUS_NO_SPACE) && now_ms(f) >= f->survey_due_ms) {
@@ -591,9 +624,11 @@ enum status backup_follower_finish(struct backup_follower *f)
 {
     ensure(is_stopping(f));
     f->options.patience_ms = STOP_PATIENCE_MS;
-    f->break_due_ms = 0;
+    f->break_due_ms = f->full_retry_ms = 0;
     enum status s = f->has_resumed ? STATUS_OK : resume(f);
-    return s == STATUS_OK ? write_files(f) : s;
+    s = s == STATUS_OK ? write_files(f) : s;
+    s = s == STATUS_OK ? look_for_removal(f) : s;
+    return s == STATUS_OK && f->lacks_chain ? write_files(f) : s;
 }
 
 struct backup_follower *backup_follower_create(struct client_link *link,

@@ -74,6 +74,14 @@ static enum status check_room(const struct directory *d, size_t bytes, struct er
         (uint64_t)disk.f_bavail * disk.f_frsize >= d->free_bytes_min + bytes) {
         return STATUS_OK;
     }
+    if (d->free_bytes_min >= (uint64_t)disk.f_blocks * disk.f_frsize) {
+        return error_set(error,
+                         STATUS_UNSUPPORTED,
+                         "%s can never have room, as its whole disk is less than the %s that stay "
+                         "free (see --keep-free)",
+                         d->port.name,
+                         progress_size(d->free_bytes_min).text);
+    }
     return error_set(
         error,
         STATUS_NO_SPACE,
