@@ -74,6 +74,18 @@ static enum status refuse_pair(const struct file *a,
     return error_set(error, STATUS_INVALID, "%s and %s %s", a->name, b->name, fault);
 }
 
+static enum status refuse_clusters(const struct file *a, const struct file *b, struct error *error)
+{
+    enum status s = refuse_pair(a, b, "are backups of different clusters", error);
+    if ((a->manifest->sequence > 0) == (b->manifest->sequence > 0)) {
+        return s;
+    }
+    return error_advise(error,
+                        s,
+                        "if one is of a standby, restore the deltas that it followed alone: they "
+                        "have all its data");
+}
+
 static enum status find_base(struct backup_chain *c, struct file *f, struct error *error)
 {
     for (struct file *other = c->files; other < c->files + c->count; other++) {
@@ -93,11 +105,31 @@ static enum status find_base(struct backup_chain *c, struct file *f, struct erro
                      backup_id_text(f->manifest->base).text);
 }
 
+/* Keys that were merely deleted since would make any older backup look like a filler (FILE-8). */
+static enum status check_filler(struct backup_chain *c,
+                                const struct file *newer,
+                                struct error *error)
+{
+    const struct backup_manifest *m = c->filler->manifest;
+    if (!backup_manifest_shows_recovery(m)) {
+        return STATUS_OK;
+    }
+    c->summary.is_filler_proven = m->ancestry.recovered < newer->manifest->ancestry.recovered;
+    return c->summary.is_filler_proven || m->ancestry.recovered == 0
+               ? STATUS_OK
+               : refuse_pair(c->filler,
+                             newer,
+                             "are both from after `dougong recover`; one must be from before the "
+                             "recovery, as by --until",
+                             error);
+}
+
 /* Counters tell which of the two tips is earlier, as time may have been set back. */
 static enum status find_filler(struct backup_chain *c, struct error *error)
 {
     uint64_t lowest = UINT64_MAX;
-    size_t tips = 0;
+    const struct file *tips[2] = {0};
+    size_t count = 0;
     uint16_t slot = 0;
     while (slot + 1u < SLOT_COUNT && !c->lost[slot]) {
         slot++;
@@ -106,18 +138,19 @@ static enum status find_filler(struct backup_chain *c, struct error *error)
         if (f->is_base || !backup_manifest_is_whole(f->manifest)) {
             continue;
         }
-        tips++;
+        tips[count++ % COUNT_OF(tips)] = f;
         uint64_t operations = backup_manifest_range(f->manifest, slot)->operations;
         if (operations < lowest) {
             lowest = operations;
             c->filler = f;
         }
     }
-    return tips == 2 ? STATUS_OK
-                     : error_set(error,
-                                 STATUS_INVALID,
-                                 "--fill-slots needs a full backup from after the recovery, and "
-                                 "one backup or moment from before the loss");
+    return count == COUNT_OF(tips)
+               ? check_filler(c, tips[tips[0] == c->filler], error)
+               : error_set(error,
+                           STATUS_INVALID,
+                           "--fill-slots needs a full backup from after the recovery, and "
+                           "one backup or moment from before the loss");
 }
 
 /* The files that are whole must form one line, from a tip down to a full backup. A filler has its
@@ -161,7 +194,7 @@ static enum status link_files(struct backup_chain *c, struct error *error)
             return refuse_pair(f, f + 1, "are the same backup", error);
         }
         if (!is_same_id(f->manifest->cluster, f[1].manifest->cluster)) {
-            return refuse_pair(f, f + 1, "are backups of different clusters", error);
+            return refuse_clusters(f, f + 1, error);
         }
     }
     for (struct file *f = c->files; f < c->files + c->count; f++) {
@@ -269,6 +302,9 @@ static void summarize(struct backup_summary *sum, const struct backup_manifest *
     sum->is_partial |= m->is_partial;
     if (!backup_manifest_is_whole(m)) {
         sum->loss_ms = MAX(sum->loss_ms, m->time_ms);
+    }
+    if (m->sequence > 0) {
+        sum->every_ms = MAX(sum->every_ms, m->every_ms > 0 ? m->every_ms : BACKUP_USUAL_EVERY_MS);
     }
     sum->doubts += m->doubts.count;
     sum->level = (uint8_t)MAX(sum->level, m->level);

@@ -30,6 +30,8 @@ struct backup_summary {
     uint64_t doubts;         /* of all files */
     uint64_t loss_ms;        /* the time of the latest rescued or partial file, or 0 */
     const char *filler_file; /* the older backup of backup_chain_open_filling, or NULL */
+    bool is_filler_proven;   /* The files show that a recovery has followed it. */
+    uint32_t every_ms;       /* of the deltas, or 0 if no file is of `backup --follow` */
     bool has_catalog;
     const char *catalog_file; /* the name of its source */
     struct backup_settings settings;

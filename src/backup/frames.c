@@ -423,10 +423,7 @@ static bool decompress(struct backup_frames *f, struct bytes packed, struct buf 
     return true;
 }
 
-enum status backup_frames_read(struct backup_frames *f,
-                               uint8_t *out_kind,
-                               struct buf *out,
-                               struct error *error)
+static enum status read_stored(struct backup_frames *f, struct error *error)
 {
     ensure(f->source != NULL && f->stored.size == 0);
     enum status s = read_checked(f, HEAD_BYTES, error);
@@ -437,13 +434,21 @@ enum status backup_frames_read(struct backup_frames *f,
     if (size <= tag_bytes(f) || size > BODY_BYTES_MAX) {
         return refuse_frame(f, "has an impossible size", error);
     }
-    s = read_checked(f, size, error);
+    return read_checked(f, size, error);
+}
+
+enum status backup_frames_read(struct backup_frames *f,
+                               uint8_t *out_kind,
+                               struct buf *out,
+                               struct error *error)
+{
+    enum status s = read_stored(f, error);
     if (s != STATUS_OK) {
         return s;
     }
     digest_frame(f);
     uint8_t *body = f->stored.data + HEAD_BYTES + CRC_BYTES;
-    size_t packed = size - tag_bytes(f);
+    size_t packed = get_u32_le(f->stored.data + 1) - tag_bytes(f);
     if (f->cipher != NULL && !cipher_open(f->cipher, message_of(f, body, packed))) {
         return refuse_frame(f, "has been changed without the key", error);
     }
@@ -461,5 +466,20 @@ enum status backup_frames_read_end(struct backup_frames *f, struct error *error)
     if (s == STATUS_OK && f->stored.size > 0 && !f->source->is_device) {
         return error_set(error, STATUS_CORRUPT, "more follows its end at byte %" PRIu64, f->offset);
     }
+    return s;
+}
+
+enum status backup_frames_check(struct backup_source *source, struct error *error)
+{
+    struct backup_frames *f = allocate();
+    f->source = source;
+    enum status s = read_header(f, error);
+    backup_frames_rewind(f);
+    for (bool has_ended = false; s == STATUS_OK && !has_ended; advance(f)) {
+        s = read_stored(f, error);
+        has_ended = s == STATUS_OK && f->stored.data[0] == BACKUP_FRAME_TRAILER;
+    }
+    s = s == STATUS_OK ? backup_frames_read_end(f, error) : s;
+    backup_frames_destroy(f);
     return s;
 }

@@ -43,6 +43,8 @@ MUST_CHECK enum status backup_frames_read(struct backup_frames *f,
 /* Returns CORRUPT if the file goes on. */
 MUST_CHECK enum status backup_frames_read_end(struct backup_frames *f, struct error *error);
 void backup_frames_rewind(struct backup_frames *f);
+/* Checks the length and the CRCs of a whole file, which needs no key. */
+MUST_CHECK enum status backup_frames_check(struct backup_source *source, struct error *error);
 
 /* Appends the SHA-256 of the file so far, without its trailer. */
 void backup_frames_append_digest(const struct backup_frames *f, struct buf *out);

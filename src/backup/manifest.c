@@ -45,6 +45,11 @@ bool backup_manifest_is_incremental(const struct backup_manifest *m)
     return has_base(m) && !m->is_delta;
 }
 
+bool backup_manifest_shows_recovery(const struct backup_manifest *m)
+{
+    return m->level >= LEVEL_SWITCHOVER && backup_manifest_is_whole(m);
+}
+
 const struct backup_range *backup_manifest_range(const struct backup_manifest *m, uint16_t slot)
 {
     uint32_t low = 0;
@@ -141,6 +146,8 @@ void backup_manifest_append(struct buf *out, const struct backup_manifest *m)
     }
     if (m->sequence > 0) {
         append_followed(out, m);
+    } else if (backup_manifest_shows_recovery(m)) {
+        buf_append_u32(out, m->ancestry.recovered);
     }
 }
 
@@ -234,6 +241,8 @@ enum status backup_manifest_decode(struct bytes bytes,
     decode_tail(&d, m);
     if (kind >= KIND_FOLLOWED) {
         decode_followed(&d, m);
+    } else if (backup_manifest_shows_recovery(m)) {
+        m->ancestry.recovered = decode_u32(&d);
     }
     if (m->is_partial) {
         doubts_decode(&d, &m->doubts);

@@ -11,6 +11,8 @@
 #define BACKUP_ID_BYTES 16u
 /* All files of a chain are read at once, so no more incremental ones may follow a full backup. */
 #define BACKUP_DEPTH_MAX 250u
+/* Files from before LEVEL_SWITCHOVER do not state their interval, so this one is assumed. */
+#define BACKUP_USUAL_EVERY_MS 10000u
 
 /* One group has owned these slots at the cut. */
 struct backup_range {
@@ -65,7 +67,7 @@ struct backup_manifest {
     /* They have these from LEVEL_SWITCHOVER on. */
     uint32_t every_ms;
     uint64_t branch;
-    struct ancestry ancestry;
+    struct ancestry ancestry; /* Other whole backups store only its `recovered`. */
 };
 
 /* Only a whole backup can be incremental, or the base of one that is. */
@@ -75,6 +77,8 @@ static inline bool backup_manifest_is_whole(const struct backup_manifest *m)
 }
 
 bool backup_manifest_is_incremental(const struct backup_manifest *m);
+/* Returns true if ancestry.recovered is known. */
+bool backup_manifest_shows_recovery(const struct backup_manifest *m);
 /* Returns NULL if the backup lacks the slot. */
 const struct backup_range *backup_manifest_range(const struct backup_manifest *m, uint16_t slot);
 /* Returns how many slots the backup has. */

@@ -31,6 +31,7 @@ backup_lib = static_library(
         'take.c',
         'tally.c',
         'timeline.c',
+        'timeline_losses.c',
         'timestamp.c',
         'versions.c',
         'writer.c',

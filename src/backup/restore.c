@@ -11,6 +11,7 @@
 #include "backup/flush.h"
 #include "backup/restore_steps.h"
 #include "backup/settings.h"
+#include "backup/take.h"
 #include "base/level.h"
 #include "base/mem.h"
 
@@ -363,6 +364,20 @@ enum status restore_fill(struct restore *r)
     return s == STATUS_OK && is_filling ? compare_counts(r) : s;
 }
 
+/* A user who may only restore must still be able to, and the tool's last line says it too. */
+enum status restore_expect_deltas(struct restore *r, uint32_t every_ms)
+{
+    struct client_link *link = r->link;
+    struct client_reply reply;
+    enum status s = client_call(link,
+                                &reply,
+                                NULL,
+                                "BACKUP %s %" PRIu32,
+                                take_expecting_word(r->survey.level),
+                                every_ms);
+    return client_last_error(link, s) == CLIENT_NO_PERMISSION ? STATUS_OK : s;
+}
+
 enum status restore_end(struct restore *r)
 {
     struct client_reply reply;
@@ -416,6 +431,9 @@ static enum status try_restore(struct restore *r)
     /* The settings come last, so that a restore that is given up half-way leaves none behind. */
     if (s == STATUS_OK && order->phase == LOAD_LOADING && !r->options->keeps_settings) {
         s = backup_settings_store(r->link, &r->summary->settings);
+    }
+    if (s == STATUS_OK && order->phase == LOAD_LOADING && r->summary->every_ms > 0) {
+        s = restore_expect_deltas(r, r->summary->every_ms);
     }
     return s == STATUS_OK ? restore_end(r) : s;
 }

@@ -69,6 +69,8 @@ MUST_CHECK enum status restore_flush(struct restore *r);
 MUST_CHECK enum status restore_begin(struct restore *r);
 /* Sends the feed's full backup, and compares the counts. */
 MUST_CHECK enum status restore_fill(struct restore *r);
+/* Has the doctor of the cluster miss deltas of this interval, until somebody takes them. */
+MUST_CHECK enum status restore_expect_deltas(struct restore *r, uint32_t every_ms);
 MUST_CHECK enum status restore_end(struct restore *r);
 /* Returns true if the end of the latest load is decided, and needs only to be confirmed. */
 bool restore_is_decided(const struct restore *r);

@@ -179,7 +179,7 @@ static bool has_ancestry(const struct take *t)
     for (uint32_t i = 0; i < t->manifest.range_count; i++) {
         has_level = has_level || t->groups[i].level >= LEVEL_SWITCHOVER;
     }
-    return has_level && t->every_ms > 0;
+    return has_level && !t->manifest.is_partial;
 }
 
 static enum status read_ancestry(struct take *t)

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "backup/frames.h"
 #include "backup/merge.h"
 #include "backup/timestamp.h"
 #include "base/mem.h"
@@ -121,8 +122,7 @@ static enum status identify(struct timeline *t, struct timeline_file *f)
     return STATUS_OK;
 }
 
-/* The caller closes the file, also after a failure. */
-static enum status read_manifest(struct timeline *t, struct timeline_file *f)
+enum status timeline_read_manifest(struct timeline *t, struct timeline_file *f)
 {
     enum status s = STATUS_OK;
     if (f->source == NULL) {
@@ -141,7 +141,7 @@ enum status timeline_open(struct timeline *t, struct timeline_file *f)
     if (f->chain != NULL) {
         return STATUS_OK;
     }
-    enum status s = read_manifest(t, f);
+    enum status s = timeline_read_manifest(t, f);
     s = s == STATUS_OK ? backup_chain_check(f->chain, t->error) : s;
     if (s != STATUS_OK) {
         timeline_close(t, f);
@@ -186,7 +186,7 @@ static struct front peek(struct timeline *t, struct backup_file name)
 {
     struct timeline_file f = {.name = name};
     struct front front = {0};
-    if (read_manifest(t, &f) == STATUS_OK) {
+    if (timeline_read_manifest(t, &f) == STATUS_OK) {
         front = (struct front){f.moment, name.is_delta ? base_of(&f) : front.base};
     }
     timeline_close(t, &f);
@@ -399,16 +399,20 @@ static struct front review_file(struct timeline *t,
 {
     struct timeline_file f = {.name = name};
     struct front front = {0};
-    enum status s = read_manifest(t, &f);
-    if (s == STATUS_INVALID && f.chain == NULL && r->may_lack_key && t->secret.size == 0) {
+    enum status s = timeline_read_manifest(t, &f);
+    if (s == STATUS_INVALID && f.source != NULL && f.chain == NULL && r->may_lack_key &&
+        t->secret.size == 0) {
         r->has_lacked_key = true;
-        front = (struct front){{.sequence = name.sequence}, {.sequence = name.sequence - 1}};
+        s = backup_frames_check(f.source, t->error);
+        s = s == STATUS_OK ? s : error_wrap(t->error, s, "%s", f.source->name);
     } else {
         s = s == STATUS_OK && !r->trusts_contents ? backup_chain_check(f.chain, t->error) : s;
-        note_fault(t, r, s, name);
     }
-    if (s == STATUS_OK) {
+    note_fault(t, r, s, name);
+    if (s == STATUS_OK && f.chain != NULL) {
         front = (struct front){f.moment, base_of(&f)};
+    } else if (s == STATUS_OK) {
+        front = (struct front){{.sequence = name.sequence}, {.sequence = name.sequence - 1}};
     }
     timeline_close(t, &f);
     return front;
@@ -555,7 +559,7 @@ static bool is_later(const struct moment *m, const struct moment *at)
 static enum status check_later(struct timeline *t, const struct moment *at, struct backup_file name)
 {
     struct timeline_file f = {.name = name};
-    enum status s = read_manifest(t, &f);
+    enum status s = timeline_read_manifest(t, &f);
     if (s == STATUS_OK && at->sequence == 0) {
         s = check_one_cluster(t, &f, TIMELINE_LATEST);
     } else if (s == STATUS_OK && !is_same_cluster(&f.moment, at)) {

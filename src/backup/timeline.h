@@ -58,6 +58,8 @@ struct timeline {
 void timeline_deinit(struct timeline *t);
 /* Reads the names anew. The other calls go by them. */
 MUST_CHECK enum status timeline_list(struct timeline *t);
+/* Reads only the manifest. The caller closes the file, also after a failure. */
+MUST_CHECK enum status timeline_read_manifest(struct timeline *t, struct timeline_file *f);
 /* Checks a whole file, unless it is open. After a failure it is closed. */
 MUST_CHECK enum status timeline_open(struct timeline *t, struct timeline_file *f);
 void timeline_close(struct timeline *t, struct timeline_file *f);
@@ -66,7 +68,7 @@ void timeline_set_aside(struct timeline *t, size_t i);
 
 struct timeline_review {
     bool trusts_contents; /* The caller has read the files, so their manifests are enough. */
-    bool may_lack_key;    /* Without a secret, encrypted files are then judged by their names. */
+    bool may_lack_key;    /* Without a secret, encrypted files are then judged by name and CRC. */
     void (*on_moment)(struct backup_file name); /* It may be NULL. */
     void (*on_fault)(const struct error *fault);
     /* The rest is the result. */
@@ -79,6 +81,11 @@ struct timeline_review {
 
 /* Checks every file, and that each has a path to a full backup (REPLAY-1). */
 void timeline_review(struct timeline *t, struct timeline_review *review);
+
+/* Gives a warning for each time that the cluster may have lost writes, up to this file. */
+void timeline_warn_of_losses(struct timeline *t,
+                             struct backup_file last,
+                             void (*warn)(const char *line));
 
 /* Finds and checks the path to the last moment up to the time. */
 MUST_CHECK enum status timeline_find_path(struct timeline *t, uint64_t time_ms);

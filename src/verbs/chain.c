@@ -80,6 +80,7 @@ static enum status open_moment(struct input_chain *c,
                                                 : "is a delta; with the files before it, it gives",
                      timestamp_text(*out_time_ms).text);
         (void)fflush(stdout);
+        timeline_warn_of_losses(&moment.timeline, moment.timeline.path->name, moments_warn);
         s = flatten_path(&moment.timeline, &file);
     }
     if (s == STATUS_OK) {
@@ -97,8 +98,17 @@ static enum status check_before_loss(const struct input_chain *c,
                                      struct error *error)
 {
     const struct backup_summary *sum = backup_chain_summary(c->chain);
-    if (c->until != NULL || !moments_is_directory(path) || sum->loss_ms == 0 ||
-        time_ms <= sum->loss_ms) {
+    if (c->until != NULL || !moments_is_directory(path)) {
+        return STATUS_OK;
+    }
+    if (c->lost != NULL && !sum->is_filler_proven) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "the files do not show that the latest moment of %s is from before the "
+                         "recovery; choose one with --until",
+                         path);
+    }
+    if (sum->loss_ms == 0 || time_ms <= sum->loss_ms) {
         return STATUS_OK;
     }
     (void)error_set(error,

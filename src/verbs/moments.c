@@ -15,6 +15,11 @@ static void print_fault(const struct error *fault)
     usage_error("%s", fault->text);
 }
 
+void moments_warn(const char *line)
+{
+    usage_warn("%s", line);
+}
+
 enum status moments_review(struct backup_directory *d,
                            struct bytes secret,
                            struct timeline_review *review,
@@ -25,11 +30,15 @@ enum status moments_review(struct backup_directory *d,
     enum status s = timeline_list(&t);
     if (s == STATUS_OK) {
         timeline_review(&t, review);
+        (void)fflush(stdout);
+    }
+    if (review->moments > 0 && !review->has_lacked_key) {
+        timeline_warn_of_losses(&t, review->last, moments_warn);
     }
     timeline_deinit(&t);
-    (void)fflush(stdout);
     if (review->has_lacked_key) {
-        usage_warn("the files are encrypted, so without --key-file only their names are checked");
+        usage_warn("the files are encrypted, so without --key-file only their names and checksums "
+                   "are checked");
     }
     if (s == STATUS_OK && review->moments + review->faults == 0) {
         return error_set(error,

@@ -21,6 +21,8 @@ MUST_CHECK enum status moments_check_until(struct backup_directory *d,
                                            struct error *error);
 
 bool moments_is_directory(const char *path);
+/* Prints a warning of a timeline. */
+void moments_warn(const char *line);
 
 /* This is one moment, with the checked path to it. */
 struct moment_files {

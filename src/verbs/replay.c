@@ -74,6 +74,12 @@ static enum status follow(struct replay *r, struct client_link *link)
     return s;
 }
 
+void replay_note_expected_deltas(void)
+{
+    progress_note("the doctor will miss this cluster's deltas, unless `dougong backup --follow` "
+                  "writes them into a directory of its own");
+}
+
 static enum status report(enum status s, const struct replay *r, const char *deed)
 {
     const struct replay_result *result = replay_result(r);
@@ -88,8 +94,7 @@ static enum status report(enum status s, const struct replay *r, const char *dee
                      moment.text);
         return s;
     }
-    progress_note("the doctor will miss this cluster's deltas, unless `dougong backup --follow` "
-                  "writes them into a directory of its own");
+    replay_note_expected_deltas();
     (void)printf("%s the moment %s; the cluster serves", deed, moment.text);
     if (result->lock_delay_ms > 0) {
         (void)printf(", and grants locks in %g s", (double)result->lock_delay_ms / SECOND_MS);
@@ -117,6 +122,7 @@ enum status replay_run(const struct options_restore *o,
         directory_close(options.directory);
         return o->promotes ? error_advise(&link->error, s, REPLAY_WITHOUT_FILES) : s;
     }
+    options.warn = moments_warn;
     options.held_files_max = uv_raise_file_limit();
     struct replay *r = replay_create(link, &options);
     if (o->lists) {

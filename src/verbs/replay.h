@@ -12,5 +12,7 @@ MUST_CHECK enum status replay_run(const struct options_restore *o,
                                   struct replay_options options,
                                   uint64_t until_ms,
                                   struct client_link *link);
+/* Tells the operator that the restored cluster needs deltas of its own. */
+void replay_note_expected_deltas(void);
 
 #endif

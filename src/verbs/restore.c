@@ -30,6 +30,9 @@ static void report(const struct backup_summary *summary,
         }
         return;
     }
+    if (summary->every_ms > 0) {
+        replay_note_expected_deltas();
+    }
     (void)printf("restored %s; the cluster serves", backup_counts_text(&summary->counts).text);
     if (result->lock_delay_ms > 0) {
         (void)printf(", and grants locks%s in %g s",

@@ -13,9 +13,6 @@
 #define ID_OF_RECOVERY "until-"
 #define ID_PART_BYTES 16
 
-/* Files of 0.3.0 do not say how often they are written, so the default stands in. */
-#define REPLAY_USUAL_EVERY_MS 10000u
-
 #define SCRIPTS_UNKNOWN UINT64_MAX
 
 #define REPLAY_DIFFERS "the cluster has other numbers of keys than its source had"
@@ -103,7 +100,7 @@ static inline uint64_t lead_over(const struct replay *r, uint64_t clock, uint64_
 
 static inline uint32_t interval_of(const struct moment *m)
 {
-    return m->every_ms > 0 ? m->every_ms : REPLAY_USUAL_EVERY_MS;
+    return m->every_ms > 0 ? m->every_ms : BACKUP_USUAL_EVERY_MS;
 }
 
 static inline bool must_flush(const struct replay *r)

@@ -8,7 +8,6 @@
 #include <stdio.h>
 
 #include "backup/replay/internal.h"
-#include "backup/take.h"
 #include "backup/timestamp.h"
 #include "base/mem.h"
 
@@ -209,18 +208,9 @@ enum status replay_store_base(struct replay *r, const struct backup_manifest *m)
     return client_last_error(r->restore.link, s) == CLIENT_NO_SPACE ? STATUS_OK : s;
 }
 
-/* A user who may only restore must still be able to, and the tool's last line says it too. */
 enum status replay_expect_deltas(struct replay *r)
 {
-    struct client_link *link = r->restore.link;
-    struct client_reply reply;
-    enum status s = client_call(link,
-                                &reply,
-                                NULL,
-                                "BACKUP %s %" PRIu32,
-                                take_expecting_word(r->restore.survey.level),
-                                interval_of(&r->at.moment));
-    return client_last_error(link, s) == CLIENT_NO_PERMISSION ? STATUS_OK : s;
+    return restore_expect_deltas(&r->restore, interval_of(&r->at.moment));
 }
 
 /* Files that are copied come in bursts, so a promotion cannot go by their interval alone. */
@@ -431,6 +421,9 @@ enum status replay_check(struct replay *r, uint64_t time_ms)
                    t->path_count - 1,
                    t->path_count == 2 ? "" : "s");
     r->options->restore.note(line);
+    if (r->options->warn != NULL) {
+        timeline_warn_of_losses(t, t->path->name, r->options->warn);
+    }
     return STATUS_OK;
 }
 

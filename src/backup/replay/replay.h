@@ -16,9 +16,10 @@ struct replay_options {
     struct restore_options restore;     /* Its `note` is needed. */
     struct backup_directory *directory; /* Only a promotion can do without. */
     struct bytes secret;
-    size_t held_files_max; /* Further files are opened twice. 0 sets no limit. */
-    size_t merged_max;     /* So many deltas may go as one; 0 selects the default. */
-    uint64_t gap_ms;       /* A standby awaits a delta for so long; 0 selects the default. */
+    void (*warn)(const char *line); /* It may be NULL. */
+    size_t held_files_max;          /* Further files are opened twice. 0 sets no limit. */
+    size_t merged_max;              /* So many deltas may go as one; 0 selects the default. */
+    uint64_t gap_ms; /* A standby awaits a delta for so long; 0 selects the default. */
 };
 
 struct replay_result {

@@ -147,12 +147,10 @@ static void read_ancestry(struct catalog_routine *routine)
 
 void catalog_ancestry(struct catalog_routine *routine)
 {
-    if (!has_level(routine)) {
-        return;
-    }
-    if (routine->arg_count > 3) {
-        note_ancestor(routine);
-    } else {
+    /* Each backup reads it, also through a node whose full disk keeps it at an older level. */
+    if (routine->arg_count <= 3) {
         read_ancestry(routine);
+    } else if (has_level(routine)) {
+        note_ancestor(routine);
     }
 }

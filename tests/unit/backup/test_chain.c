@@ -26,6 +26,14 @@ static struct backup_manifest rescued(uint8_t id, uint16_t first, uint16_t end)
     return m;
 }
 
+static struct backup_manifest recovered(uint8_t id, uint32_t epoch)
+{
+    struct backup_manifest m = manifest_of(id, 0);
+    m.level = LEVEL_SWITCHOVER;
+    m.ancestry.recovered = epoch;
+    return m;
+}
+
 static enum status check(const char *ids)
 {
     struct backup_source *sources[FILES] = {0};
@@ -197,6 +205,13 @@ TEST(a_filler_gives_the_keys_that_lost_slots_lack_or_have_stale)
     make(manifest_of(1, 0), "Bb=1 Bc=2");
     make(manifest_of(3, 0), "Bf=7 Bb=8 Bd=9");
     check_yields("13", "Bb=1 Bc=2");
+    CHECK(!backup_chain_summary(chain)->is_filler_proven);
+    make(recovered(1, 5), "0b=1");
+    make(recovered(2, 9), "0c=2");
+    make(recovered(3, 9), "");
+    check_yields("13", "0b=1");
+    CHECK(backup_chain_summary(chain)->is_filler_proven);
+    check_refused("23", STATUS_INVALID, "both from after");
     lost = NULL;
     clean_up();
 }
