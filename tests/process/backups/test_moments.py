@@ -9,11 +9,11 @@ from pathlib import Path
 
 import helpers  # noqa: F401
 from backups.test_backup import write_all_types
-from backups.test_deltas import write
+from backups.test_deltas import Follower, write
 from backups.test_failing_files import dump_of, offline
 from backups.test_replay import AT_ONCE, Source, moment_of, new_node
-from lib import BINARY, check, check_eq, long, run, seed, temp_dir
-from members import Members, check_says
+from lib import BINARY, check, check_eq, long, run, seed, temp_dir, wait_until
+from members import VERB_SECONDS, Members, check_says
 
 WATCHDOG_SECONDS = 600
 SOURCES = "src/backup/", "src/verbs/"
@@ -39,6 +39,11 @@ def test_what_a_restore_would_lack_fails_each_check() -> None:
         check_says(offline("export", folder, "/dev/null", status=status), text)
 
     check_all(0)
+    check_says(
+        source.node.verb("restore", early, folder, "--fill-slots", "0-9", status=1), "do not show"
+    )
+    never = "--follow", folder, "--keep-free", "1000000gb"
+    check_says(source.node.verb("backup", *never, status=1), "never have room")
     for file in first, second:
         whole = file.read_bytes()
         file.unlink()
@@ -55,6 +60,22 @@ def test_what_a_restore_would_lack_fails_each_check() -> None:
     check_says(offline("backup", "--verify", temp_dir(), status=1), "no full backup")
     for slots in "", "1-", "2-1", "0-16384", "1,,2", "1 2":
         offline("restore", early, folder, "--fill-slots", slots, status=2)
+
+
+def test_a_follower_replaces_a_removed_chain_also_when_it_stops() -> None:
+    source = Source(Members(1, 2))
+    source.do("SET order paid")
+    with Follower(source.node) as follower:
+        follower.files("full")[0].unlink()
+        wait_until(lambda: follower.files("full"), VERB_SECONDS, "another full backup")
+        # The tool now pauses its looks, so only the stop can notice this.
+        follower.files("full")[0].unlink()
+        follower.process.terminate()
+        check_eq(follower.process.wait(VERB_SECONDS), 0, "the exit status")
+    check(b"paid" in dump_of(follower.folder), "the order is lost")
+    other, file = new_node(), Path(temp_dir(), "other")
+    other.verb("backup", file)
+    check_says(other.verb("restore", file, follower.folder, status=1), "they have all its data")
 
 
 @long(*SOURCES)
@@ -97,11 +118,15 @@ def test_deltas_fill_a_lost_group_before_and_after_a_recovery() -> None:
         target = new_node()
         target.verb("restore", *words, *key)
         check_eq(target.call("MGET", *ORDERS), wanted, "the orders")
+        wait_until(
+            lambda: b"delta_interval_ms:200" in target.call("INFO"), VERB_SECONDS, "the interval"
+        )
         target.kill()
 
     with source.followed(*key):
         source.do(*[f"SET {order} paid" for order in ORDERS])
         last = source.cut()
+    warning = f"the last moment before that is {moment_of(source.files()[-1])}"
     for number in lost:
         cluster.nodes[number - 1].kill()
     node.verb("backup", files / "rest", "--partial", *key)
@@ -119,10 +144,19 @@ def test_deltas_fill_a_lost_group_before_and_after_a_recovery() -> None:
     check_restores(files / "rest", source.folder, *advice[:2])
     wanted[again] = b"again"
     node.verb("backup", files / "now", *key)
+    with source.followed(*key):
+        source.do(f"DEL {ORDERS[again]}")
+        source.cut()
     said = node.verb("restore", files / "now", source.folder, *key, *advice[2:], status=1)
-    check_says(said, "before the recovery")
+    check_says(said, "both from after")
     check_restores(files / "now", source.folder, *advice)
     check_says(offline("restore", source.folder, "--list"), "only their names", last.name)
+    check_says(new_node().verb("restore", source.folder, *key), warning)
+    check_says(offline("restore", source.folder, "--list", *key), warning)
+    check_says(offline("export", source.folder, "/dev/null", *key), warning)
+    check(warning not in offline("export", last, "/dev/null", *key), "an earlier moment is blamed")
+    last.write_bytes(last.read_bytes()[:-1])
+    check_says(offline("restore", source.folder, "--list", status=1), "cut off")
 
 
 run([test for name, test in list(globals().items()) if name.startswith("test_")], WATCHDOG_SECONDS)
