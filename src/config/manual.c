@@ -558,7 +558,7 @@ void manual_help_verb(const char *verb, struct buf *out)
 
 void manual_help(struct buf *out)
 {
-    buf_printf(out, "Usage: dougong VERB [options]\n%s\n", about_all);
+    buf_printf(out, "Usage: dougong VERB [options]\n%s", about_all);
     for (const struct verb *v = verbs; v < VERBS_END; v++) {
         buf_printf(out, "  %-14s%s\n", v->name, v->summary);
     }
