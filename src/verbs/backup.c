@@ -246,7 +246,7 @@ static void on_stop(int number)
     }
     is_stop_wanted = 1;
     if (number == SIGINT) {
-        int cause = errno;
+        int cause = errno; /* NOLINT(bugprone-signal-handler,cert-sig30-c): POSIX allows this. */
         ssize_t written = write(STDERR_FILENO, text, sizeof text - 1);
         (void)written;
         errno = cause;
