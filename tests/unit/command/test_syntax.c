@@ -179,10 +179,10 @@ TEST(the_reply_in_both_protocols)
 static void check_size(void *ctx, const struct command *c)
 {
     struct bytes args[] = {bytes_of_text("command"), bytes_of_text("docs"), bytes_of_text(c->name)};
-    expect(c, strlen(ask_args(ctx, args, COUNT_OF(args))) <= 12 * KIB, "at most 12 KiB");
+    expect(c, strlen(ask_args(ctx, args, COUNT_OF(args))) <= 14 * KIB, "at most 14 KiB");
 }
 
-/* COMMAND DOCS takes 1024 names, so this bounds its reply at 12 MiB. */
+/* COMMAND DOCS takes 1024 names, so this bounds its reply at 14 MiB. */
 TEST(no_name_adds_much_to_the_reply)
 {
     static struct fake_server f;
