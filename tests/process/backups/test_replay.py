@@ -306,8 +306,9 @@ def lose_all_keys(node: Member) -> None:
     """Empties database 0 of a standby by a delta from its moment to the same."""
     with node.client() as client:
         state = done(client, "DOUGONG", "STANDBY", "STATE")
-        layout = rb"(standby-\w{16}-\w{16}).{16}(.{8})=\0\0\0(.{61})"
-        load, time, moment = re.findall(layout, state, re.DOTALL)[0]
+        layout = rb"(standby-\w{16}-\w{16}).{16}(.{8})(.)\0\0\0(.*)"
+        load, time, size, rest = re.findall(layout, state, re.DOTALL)[0]
+        moment = rest[: size[0]]
         done(client, "DOUGONG", "LOAD", "BEGIN", load, 1, 0, "DELTAS")
         delta = [moment, moment, int.from_bytes(time, "little"), 1, 1]
         attempt = done(client, "DOUGONG", "STANDBY", "BEGIN", load, *delta)
