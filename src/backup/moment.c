@@ -19,7 +19,7 @@ struct moment moment_of(const struct backup_manifest *m)
 
 static bool descends(const struct backup_manifest *later, const struct moment *at)
 {
-    /* A switch-over notes its branch once, after its first cut. */
+    /* A switch-over notes its branch once, before its first cut. */
     uint64_t noted_ms = at->sequence == MOMENT_UNLISTED ? 0 : at->time_ms;
     return later->branch == at->branch || memcmp(later->base, at->id, sizeof at->id) == 0 ||
            ancestry_has(&later->ancestry, at->branch, noted_ms);

@@ -677,6 +677,16 @@ enum status take_note(struct take *t, const char *word, uint64_t number)
     return s;
 }
 
+static enum status announce(void *context)
+{
+    return begin(context);
+}
+
+enum status take_announce(struct take *t)
+{
+    return client_persist(&t->retry, announce, t);
+}
+
 struct ancestor_note {
     struct client_link *link;
     uint64_t branch;

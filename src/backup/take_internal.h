@@ -56,6 +56,8 @@ void take_destroy(struct take *t);
 
 /* Freezes the groups, and fills in the manifest of a full or an incremental backup. */
 MUST_CHECK enum status take_cut(struct take *t);
+/* Has spent disks take a note before the cut, as they do after it (BACKUP-10). */
+MUST_CHECK enum status take_announce(struct take *t);
 
 /* Fails unless each group of the cut keeps a history. It is BUSY if they are about to. */
 MUST_CHECK enum status take_check_history(struct take *t);

@@ -122,11 +122,14 @@ static enum status cut(struct side *side, enum status (*use)(struct switchover *
     struct take *t = take_create(restore->link, &options);
     t->every_ms = interval_of(&w->standby.replay->at.moment);
     restore->retry.is_connected = false; /* The cut gets a connection without a pass. */
-    enum status s = take_cut(t);
-    if (s == STATUS_OK && side->branch == 0) { /* A spent disk takes this only now (BACKUP-10). */
-        s = take_note_ancestor(t, t->id, side->clock / VERSIONS_PER_MS);
+    enum status s = STATUS_OK;
+    /* The note comes first, as each later cut of another tool must have it in its ancestry. */
+    if (side->branch == 0) {
+        s = take_announce(t);
+        s = s == STATUS_OK ? take_note_ancestor(t, t->id, side->clock / VERSIONS_PER_MS) : s;
         side->branch = s == STATUS_OK ? t->id : 0;
     }
+    s = s == STATUS_OK ? take_cut(t) : s;
     if (s == STATUS_OK && memcmp(t->manifest.cluster, side->cluster, BACKUP_ID_BYTES) != 0) {
         s = refuse(side->replay, STATUS_EXISTS, "its addresses are of two clusters");
     }
@@ -253,7 +256,9 @@ static enum status apply_file(struct restore *restore)
     if (!is_whole(r)) {
         return refuse(r, STATUS_CORRUPT, REPLAY_DIFFERS);
     }
-    return finish_step(r, replay_check_promotion(r));
+    /* If the reply to the commit was lost, the base is not stored yet. */
+    s = is_overtaken ? STATUS_OK : replay_store_base(r, backup_chain_manifest(r->file.chain));
+    return finish_step(r, s == STATUS_OK ? replay_check_promotion(r) : s);
 }
 
 /* Brings the standby to a cut that begins now, and checks that it could open with that. */
