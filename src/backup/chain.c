@@ -648,12 +648,13 @@ enum status backup_chain_next(struct backup_chain *c,
                               struct error *error)
 {
     struct pass *p = &c->pass;
-    enum status s = p->pages_due > 0 ? backup_reader_next(p->lender->reader, out_record, error)
-                                     : find_lender(c, error);
+    bool is_page = p->pages_due > 0;
+    enum status s =
+        is_page ? backup_reader_next(p->lender->reader, out_record, error) : find_lender(c, error);
     if (s != STATUS_OK) {
         return s;
     }
-    if (p->pages_due > 0) {
+    if (is_page) {
         ensure(backup_is_page(out_record->kind));
         p->pages_due--;
     } else {

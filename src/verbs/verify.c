@@ -209,6 +209,7 @@ static void find_bases(struct file *files, size_t count)
 static enum status check_chain(const struct file *tip, struct bytes secret, struct error *error)
 {
     struct input_chain c = {.secret = secret};
+    ensure(tip != NULL);
     for (const struct file *f = tip; f != NULL && c.count < BACKUP_CHAIN_FILES_MAX; f = f->base) {
         c.inputs[c.count++] = f->input;
     }
