@@ -182,6 +182,8 @@ def test_no_node_starts_without_its_file() -> None:
 @long("src/cluster/members/join.c", "src/peer/peers_connect.c")
 def test_a_node_that_joins_with_a_wrong_password() -> None:
     node = Audited()
+    # Until its first map, a cluster turns each guest away before it looks at the password.
+    lib.wait_until(lambda: isinstance(node.admin.call("DOUGONG", "MAP"), bytes), 30, "a map")
     Member(2, ["--join", node.peer(), "--requirepass", SECRET * 2]).spawn()
     line = await_lines(node.file, event="peer", outcome="refused")[0]
     check_says(f"{line['client']} {line['reason']}", "127.0.0.1:", "pass")
