@@ -163,9 +163,7 @@ static void open_cluster(struct replayer *r, uint64_t until_ms)
             note_moment(r, process, r->is_stranded ? r->reached : r->copied);
             r->copied = r->reached;
             r->is_open = true;
-        } else if (!r->options.is_clock_behind ||
-                   strstr(t->link.error.text, "still changing") == NULL) {
-            /* By a clock that is behind, a delta that arrives late seems to be a new one. */
+        } else {
             expect_passing(t, s);
         }
         r->kills += tool_end_process(t);

@@ -169,12 +169,26 @@ static bool is_unchanged_since(struct replay *r, const struct moment *seen)
 }
 
 /*
+ * Returns by how much the source's clock must be taken to be ahead of the standby's. A file that
+ * arrives before its own time shows a lead, less the time for which it has travelled. So a lead
+ * that shows is raised by as much again, up to the time after which a file is late.
+ */
+static uint64_t source_lead_ms(const struct replay *r, uint64_t standby_now_ms)
+{
+    uint64_t arrived_ms = r->at.arrived_ms > 0 ? r->at.arrived_ms : standby_now_ms;
+    uint64_t shown_ms = MAX(moment_data_ms(&r->at.moment), arrived_ms) - arrived_ms;
+    return shown_ms + MIN(shown_ms, silence_ms(&r->at));
+}
+
+/*
  * Returns OK once the source is silent, or has shown by a cut after the start that nothing changes
  * any more (REPLAY-12).
  */
 static enum status await_last_delta(struct replay *r)
 {
     struct client_link *link = r->restore.link;
+    uint64_t start_ms = now_ms(r);
+    uint64_t lead_ms = source_lead_ms(r, r->promotion_ms);
     uint64_t late_ms = now_ms(r) + first_wait_ms(r);
     uint64_t end_ms = now_ms(r) + SILENCES_MAX * silence_ms(&r->at);
     if (first_wait_ms(r) > 0) {
@@ -199,12 +213,14 @@ static enum status await_last_delta(struct replay *r)
             return s;
         }
         if (!moment_equal(&seen, at)) {
-            if (moment_data_ms(at) >= r->promotion_ms && is_unchanged_since(r, &seen)) {
+            lead_ms = MAX(lead_ms, source_lead_ms(r, r->promotion_ms + now_ms(r) - start_ms));
+            uint64_t source_start_ms = r->promotion_ms + lead_ms;
+            if (moment_data_ms(at) >= source_start_ms && is_unchanged_since(r, &seen)) {
                 r->result.has_last_delta = true;
                 return STATUS_OK;
             }
             bool sees_changes = seen.branch != 0 || r->options->directory != NULL;
-            if (sees_changes && moment_data_ms(&seen) >= r->promotion_ms) {
+            if (sees_changes && moment_data_ms(&seen) >= source_start_ms) {
                 return refuse(r, STATUS_EXISTS, "the source's data is still changing; " PLANNED);
             }
             late_ms = now_ms(r) + silence_ms(&r->at);

@@ -15,6 +15,7 @@ import helpers  # noqa: F401
 import zk
 from backups.test_backup import ACCOUNTS, PASSWORD, read_all, write_all_types
 from backups.test_replay import AT_ONCE, Source, Tool, new_node, standby, tokens, wait_reply
+from clocks import Clocks
 from lib import BINARY, check, check_eq, free_port, long, run, sample_or_all, seed, temp_dir
 from lib import wait_until
 from members import SETTLE_SECONDS, VERB_SECONDS, Members, check_says
@@ -136,6 +137,36 @@ def promote_after_the_last_delta(source):
 
 def test_a_promotion_needs_the_last_delta():
     promote_after_the_last_delta(Source(Members(1, 1)))
+
+
+@long(*SOURCES)
+def test_a_clock_that_is_ahead_makes_no_late_delta_the_last():
+    cluster, node = Members(1, 1), new_node()
+    Clocks(cluster.nodes).set(cluster.nodes[0], 3600)
+    source, copy = Source(cluster), temp_dir()
+    words = source.node.verb_words("backup", "--follow", source.folder, "--every", "1h")
+    for command in "PING", "PING", "INCR orders", "INCR orders":
+        source.do(command)
+        with Tool(words) as writer:
+            writer.wait_said(" of ")
+    full, empty, *changes = source.files()
+    shutil.move(full, copy)
+    with standby(node, copy) as tool:
+        tool.wait_said("and follows")
+    with Tool(node.verb_words("restore", copy, "--promote")) as tool:
+        tool.wait_said("for the next delta")
+        before = node.call("DOUGONG", "LOAD", "STATE")
+        shutil.move(empty, copy)
+        wait_until(
+            lambda: node.call("DOUGONG", "LOAD", "STATE") != before, SETTLE_SECONDS, "a delta"
+        )
+        time.sleep(1)  # A tool that is misled opens the standby now.
+        for count, file in enumerate(changes, 1):
+            shutil.move(file, copy)
+            wait_reply(node, "GET orders", b"%d" % count)
+        node.verb("restore", copy, "--promote", "--accept-loss")
+        tool.check_ends()
+    check_eq(node.call("INCR", "orders"), 3, "the orders")
 
 
 def test_deltas_cannot_stop_unnoticed():
