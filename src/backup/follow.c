@@ -23,12 +23,17 @@
 #define LOOK_FILES_PER_MS 2u
 /* Somebody who moves all files away must not cause a full backup with each cut. */
 #define REMOVAL_PAUSE_MS MINUTE_MS
+/* Checking the latest chain for damage takes at most one part in this many of all time. */
+#define CHECK_TIME_PARTS 100u
+/* At least this many cuts lie between two checks of the chain. */
+#define CHECK_CUTS 10u
 /* A gap between two cuts ages the earlier files by no more than this, beyond the interval. */
 #define GAP_MS_MAX (60 * MINUTE_MS)
 /* After a failure, the next cut does not wait for a longer interval than this. */
 #define FAILURE_PAUSE_MS ((uint64_t)10 * SECOND_MS)
-/* A follower notices within this time that it is to stop, and then waits so long for a cluster. */
+/* A follower notices within this time that it is to stop. */
 #define STOP_POLL_MS 200u
+/* It then waits this long for its cluster, and takes as long at most to check its chain. */
 #define STOP_PATIENCE_MS 5000u
 /*
  * The history may be shorter than the first full backup of a chain takes, so deltas are taken
@@ -53,7 +58,6 @@ struct backup_follower {
     uint64_t sequence;       /* the highest in the directory */
     uint64_t branch;         /* that of `last` if this process has taken it, and otherwise 0 */
     uint64_t damaged;        /* the sequence of a full backup whose chain has failed a check */
-    uint64_t unchecked;      /* An earlier run has written the files up to this sequence. */
     uint64_t break_pause_ms; /* 0 unless the last chain has no delta */
     uint64_t no_room_ms;     /* the time of the last cut if its file did not fit, and otherwise 0 */
     uint64_t paused_ms;      /* how long the last pause for a delta has taken */
@@ -65,7 +69,9 @@ struct backup_follower {
     uint64_t cut_due_ms;
     uint64_t survey_due_ms;
     uint64_t look_due_ms;
+    uint64_t check_due_ms;
     uint64_t check_pause_ms;
+    uint64_t check_end_ms;  /* A follower that is stopping reads files until then. */
     uint64_t break_due_ms;  /* No new chain begins earlier. */
     uint64_t full_retry_ms; /* 0 unless the last full backup has failed */
     bool has_resumed;
@@ -496,7 +502,9 @@ static enum status resume(struct backup_follower *f)
     f->has_base = false;
     f->last.sequence = f->branch = 0;
     f->sequence = listing.count > 0 ? listing.files[listing.count - 1].sequence : 0;
-    f->unchecked = f->survey_due_ms == 0 ? f->sequence : f->unchecked;
+    if (listing.count == 0) {
+        f->check_due_ms = now_ms(f) + CHECK_CUTS * f->options.every_ms;
+    }
     find_full(f, &listing);
     for (size_t i = listing.count; s == STATUS_OK && f->last.sequence == 0 && i > 0; i--) {
         s = read_last(f, listing.files[i - 1]);
@@ -506,6 +514,11 @@ static enum status resume(struct backup_follower *f)
     return s;
 }
 
+static bool must_end_check(const struct backup_follower *f)
+{
+    return is_stopping(f) && now_ms(f) >= f->check_end_ms;
+}
+
 static enum status check_file(struct backup_follower *f, struct backup_file file)
 {
     struct reading r = {0};
@@ -513,7 +526,7 @@ static enum status check_file(struct backup_follower *f, struct backup_file file
     enum status s = reading_open(f, file, &r);
     if (s == STATUS_OK) {
         while ((s = backup_reader_next(r.reader, &record, &f->link->error)) == STATUS_OK) {
-            if (is_stopping(f)) {
+            if (must_end_check(f)) {
                 s = refuse_stopped(f);
                 break;
             }
@@ -558,21 +571,32 @@ static enum status prune(struct backup_follower *f, const struct backup_listing 
     return s;
 }
 
-/* No delta behind a damaged file can be restored, so the next cut gets a full backup. */
-static void check_chain(struct backup_follower *f, const struct backup_listing *listing)
+/*
+ * No delta behind a damaged file can be restored, so the next cut gets a full backup. The newest
+ * files go first, because a stop may end the check, and they have never been read.
+ */
+static void check_chain(struct backup_follower *f)
 {
-    const struct backup_file *full = retention_current_full(listing);
-    for (const struct backup_file *file = full;
-         file != NULL && file < listing->files + listing->count && file->sequence <= f->unchecked &&
-         !is_stopping(f);
-         file++) {
-        if (check_file(f, *file) != STATUS_OK && !is_stopping(f)) {
-            warn(f, "a full backup is needed", f->link->error);
-            f->damaged = full->sequence;
-            break;
-        }
+    struct backup_listing listing = {0};
+    uint64_t start_ms = now_ms(f);
+    enum status s = backup_directory_list(f->options.directory, &listing, &f->link->error);
+    const struct backup_file *full =
+        s == STATUS_OK && !f->lacks_chain ? retention_current_full(&listing) : NULL;
+    size_t left = full != NULL ? listing.count - (size_t)(full - listing.files) : 0;
+    f->check_pause_ms = is_stopping(f) ? 0 : next_pause_ms(f);
+    while (s == STATUS_OK && left > 0 && !must_end_check(f)) {
+        s = check_file(f, full[--left]);
     }
-    f->unchecked = 0;
+    f->check_due_ms = now_ms(f) + MAX(CHECK_CUTS * f->options.every_ms,
+                                      CHECK_TIME_PARTS * (now_ms(f) - start_ms));
+    if (full != NULL && s != STATUS_OK && s != STATUS_BUSY) {
+        warn(f, "a full backup is needed", f->link->error);
+        f->damaged = full->sequence;
+        find_full(f, &listing);
+        f->check_due_ms +=
+            BREAK_PAUSE_MS_MAX; /* A disk that spoils each file must not be filled. */
+    }
+    backup_listing_deinit(&listing);
 }
 
 static void survey(struct backup_follower *f)
@@ -584,7 +608,6 @@ static void survey(struct backup_follower *f)
         if (prune(f, &listing) != STATUS_OK) {
             warn(f, "old files are kept", f->link->error);
         }
-        check_chain(f, &listing);
         find_full(f, &listing);
     } else {
         warn(f, "old files are kept", f->link->error);
@@ -613,6 +636,9 @@ enum status backup_follower_step(struct backup_follower *f)
     if ((s == STATUS_OK || s == STATUS_NO_SPACE) && now_ms(f) >= f->survey_due_ms) {
         survey(f);
     }
+    if (s == STATUS_OK && now_ms(f) >= f->check_due_ms) {
+        check_chain(f);
+    }
     if (s != STATUS_OK) {
         f->link->error = error;
         f->cut_due_ms = now_ms(f) + MIN(f->options.every_ms, FAILURE_PAUSE_MS);
@@ -628,6 +654,10 @@ enum status backup_follower_finish(struct backup_follower *f)
     enum status s = f->has_resumed ? STATUS_OK : resume(f);
     s = s == STATUS_OK ? write_files(f) : s;
     s = s == STATUS_OK ? look_for_removal(f) : s;
+    if (s == STATUS_OK) {
+        f->check_end_ms = now_ms(f) + STOP_PATIENCE_MS;
+        check_chain(f);
+    }
     return s == STATUS_OK && f->lacks_chain ? write_files(f) : s;
 }
 
