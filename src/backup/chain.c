@@ -36,8 +36,8 @@ struct backup_chain {
     struct file *catalog_owner;
     bool is_catalog_chosen; /* by the operator */
     struct file *owners[SLOT_COUNT];
-    const bool *lost;    /* NULL unless it fills slots */
-    struct file *filler; /* It is a tip, but owns nothing. */
+    const struct lost_slots *lost; /* NULL unless it fills slots */
+    struct file *filler;           /* It is a tip, but owns nothing. */
     struct pass {
         struct file *owner; /* of the stretch, or NULL */
         uint32_t first;     /* its positions */
@@ -131,7 +131,7 @@ static enum status find_filler(struct backup_chain *c, struct error *error)
     const struct file *tips[2] = {0};
     size_t count = 0;
     uint16_t slot = 0;
-    while (slot + 1u < SLOT_COUNT && !c->lost[slot]) {
+    while (slot + 1u < SLOT_COUNT && !c->lost->has_slot[slot]) {
         slot++;
     }
     for (struct file *f = c->files; f < c->files + c->count; f++) {
@@ -337,8 +337,12 @@ static enum status complete(struct backup_chain *c,
     for (struct file *f = c->files; f < c->files + c->count; f++) {
         summarize(&c->summary, f->manifest);
         if (f == c->filler) {
-            /* Other slots make it another load. */
-            put_u64_le(c->summary.id, get_u64_le(c->summary.id) ^ crc32c(0, c->lost, SLOT_COUNT));
+            /* Other slots, or further deletions, make it another load. */
+            for (size_t i = 0; i < COUNT_OF(c->lost->deleted); i++) {
+                put_u64_le(c->summary.id, get_u64_le(c->summary.id) + c->lost->deleted[i].count);
+            }
+            put_u64_le(c->summary.id,
+                       get_u64_le(c->summary.id) ^ crc32c(0, c->lost->has_slot, SLOT_COUNT));
             c->summary.filler_file = f->name;
         } else if (!f->is_base) {
             claim(c, f);
@@ -363,7 +367,7 @@ enum status backup_chain_open(struct backup_source *const *sources,
 enum status backup_chain_open_filling(struct backup_source *const *sources,
                                       size_t count,
                                       struct bytes secret,
-                                      const bool *lost,
+                                      const struct lost_slots *lost,
                                       struct backup_chain **out_chain,
                                       struct error *error)
 {
@@ -462,7 +466,7 @@ static uint32_t end_of_stretch(const struct backup_chain *c, uint32_t first)
     }
     uint32_t end = first + 1;
     while (end < SLOT_COUNT && c->owners[end] == c->owners[first] &&
-           (c->lost == NULL || c->lost[end] == c->lost[first])) {
+           (c->lost == NULL || c->lost->has_slot[end] == c->lost->has_slot[first])) {
         end++;
     }
     return end;
@@ -574,8 +578,11 @@ static enum status step_in_stretch(struct backup_chain *c, struct error *error)
     enum status s = look_ahead(p, p->owner, error);
     p->lender = s == STATUS_OK ? p->owner : NULL;
     if ((s == STATUS_OK || s == STATUS_NOT_FOUND) && c->filler != NULL &&
-        p->first >= POSITION_KEYS && c->lost[(p->first - POSITION_KEYS) % SLOT_COUNT]) {
-        s = look_ahead(p, c->filler, error);
+        p->first >= POSITION_KEYS && c->lost->has_slot[(p->first - POSITION_KEYS) % SLOT_COUNT]) {
+        while ((s = look_ahead(p, c->filler, error)) == STATUS_OK &&
+               lost_slots_is_deleted(c->lost, &c->filler->record)) {
+            c->filler->is_ahead = false;
+        }
         if (s == STATUS_OK) {
             weigh_filler(p, c->filler);
         }

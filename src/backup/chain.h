@@ -12,6 +12,7 @@
 #ifndef BACKUP_CHAIN_H
 #define BACKUP_CHAIN_H
 
+#include "backup/lost_slots.h"
 #include "backup/reader.h"
 
 #define BACKUP_CHAIN_FILES_MAX 256u
@@ -55,14 +56,14 @@ MUST_CHECK enum status backup_chain_open(struct backup_source *const *sources,
                                          struct backup_chain **out_chain,
                                          struct error *error);
 /*
- * Does the same for a cluster that has gone on after it lost keys in the slots i with `lost[i]`.
+ * Does the same for a cluster that has gone on after it lost keys in some slots.
  * The files are a backup from after that, and one from before: the *filler*. In those slots each
  * key comes from the one that has its higher version (FILE-8). `lost` must outlive the chain.
  */
 MUST_CHECK enum status backup_chain_open_filling(struct backup_source *const *sources,
                                                  size_t count,
                                                  struct bytes secret,
-                                                 const bool *lost,
+                                                 const struct lost_slots *lost,
                                                  struct backup_chain **out_chain,
                                                  struct error *error);
 /* Does the same for one file. This may be a delta, whose records then come as they are. */

@@ -13,6 +13,7 @@ backup_lib = static_library(
         'follow.c',
         'footprint.c',
         'frames.c',
+        'lost_slots.c',
         'manifest.c',
         'merge.c',
         'moment.c',

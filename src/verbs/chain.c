@@ -81,6 +81,9 @@ static enum status open_moment(struct input_chain *c,
                      timestamp_text(*out_time_ms).text);
         (void)fflush(stdout);
         timeline_warn_of_losses(&moment.timeline, moment.timeline.path->name, moments_warn);
+        if (c->lost != NULL && lost_slots_read_deletions(c->lost, &moment.timeline) != STATUS_OK) {
+            usage_warn("not all later deletions of keys are known: %s", error->text);
+        }
         s = flatten_path(&moment.timeline, &file);
     }
     if (s == STATUS_OK) {

@@ -8,8 +8,8 @@
 /* It begins as all zeros but for the first fields. */
 struct input_chain {
     struct bytes secret;
-    const char *until; /* the text of --until, or NULL */
-    const bool *lost;  /* as for backup_chain_open_filling, or NULL */
+    const char *until;       /* the text of --until, or NULL */
+    struct lost_slots *lost; /* as for backup_chain_open_filling, or NULL */
     struct backup_chain *chain;
     size_t count;
     struct input *inputs[BACKUP_CHAIN_FILES_MAX];

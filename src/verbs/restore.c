@@ -67,6 +67,7 @@ static enum status announce_filling(const struct backup_summary *summary, struct
     (void)printf("%s fills the lost slots with %s\n",
                  summary->filler_file,
                  backup_counts_text(&summary->filled).text);
+    progress_note("among them may be keys that clients have tried to delete while they were lost");
     if (summary->filled.keys[DATABASE_ZNODES] > 0) {
         progress_note("its znodes replace all newer ones; to keep those instead, leave out slot 0");
     }
@@ -91,9 +92,10 @@ static enum status restore(const struct options_restore *o,
 {
     struct restore_options options = options_of(o);
     struct restore_result result;
+    struct lost_slots lost = {.has_slot = o->is_lost};
     struct input_chain in = {.secret = secret,
                              .until = o->until,
-                             .lost = o->fill_slots != NULL ? o->is_lost : NULL};
+                             .lost = o->fill_slots != NULL ? &lost : NULL};
     struct backup_file name;
     /* A replay needs no temporary copy, and takes its token floor from the later files too. */
     if (o->files.count == 1 && backup_file_parse_path(o->files.path[0], &name) && name.is_delta) {
@@ -115,6 +117,7 @@ static enum status restore(const struct options_restore *o,
         report(backup_chain_summary(in.chain), &options, &result);
     }
     input_chain_close(&in);
+    lost_slots_deinit(&lost);
     return s;
 }
 

@@ -78,6 +78,19 @@ def test_a_follower_replaces_a_removed_chain_also_when_it_stops() -> None:
     check_says(other.verb("restore", file, follower.folder, status=1), "they have all its data")
 
 
+def test_a_follower_replaces_a_damaged_chain_also_when_it_stops() -> None:
+    source = Source(Members(1, 1))
+    source.do("SET order paid")
+    with Follower(source.node) as follower:
+        follower.files("full")[0].write_bytes(b"")
+        wait_until(lambda: follower.files("full")[1:], VERB_SECONDS, "another full backup")
+        # The tool now pauses its checks, so only the stop can notice this.
+        follower.files("full")[1].write_bytes(b"")
+        follower.process.terminate()
+        check_eq(follower.process.wait(VERB_SECONDS), 0, "the exit status")
+    check(b"paid" in dump_of(follower.folder), "the order is lost")
+
+
 @long(*SOURCES)
 def test_many_large_deltas_add_up_in_little_memory() -> None:
     source, dice = Source(Members(1, 4)), random.Random(seed())
@@ -112,7 +125,7 @@ def test_deltas_fill_a_lost_group_before_and_after_a_recovery() -> None:
         row["replicas"] for row in rows[1:] if set(rows[0]["voting"]) - set(row["replicas"])
     )
     source.node = node = next(node for node in cluster.nodes if node.number not in lost)
-    wanted = [b"paid"] * len(ORDERS)
+    wanted: list[bytes | None] = [b"paid"] * len(ORDERS)
 
     def check_restores(*words: object) -> None:
         target = new_node()
@@ -136,13 +149,14 @@ def test_deltas_fill_a_lost_group_before_and_after_a_recovery() -> None:
     said = node.verb("recover", *lost, "--accept-loss", *AT_ONCE)
     check_says(said, "deltas", "standby")
     advice = re.findall(r"DIR (--until .*) --connect", said)[0].split()
-    again = node.call("MGET", *ORDERS).index(None)
+    again, gone, *_ = (i for i, got in enumerate(node.call("MGET", *ORDERS)) if got is None)
     with source.followed(*key):
-        source.do(f"SET {ORDERS[again]} again")
+        source.cut()
+        source.do(f"SET {ORDERS[again]} again", f"SET {ORDERS[gone]} void", f"DEL {ORDERS[gone]}")
         source.cut()
     check_says(node.verb("restore", files / "rest", source.folder, *key, status=1), "--until")
     check_restores(files / "rest", source.folder, *advice[:2])
-    wanted[again] = b"again"
+    wanted[again], wanted[gone] = b"again", None
     node.verb("backup", files / "now", *key)
     with source.followed(*key):
         source.do(f"DEL {ORDERS[again]}")

@@ -6,6 +6,7 @@
 static struct backup_memory files[FILES];
 static struct backup_chain *chain;
 static const bool *lost;
+static struct lost_slots filled;
 
 /* The files are called by their ids, from 1 on. */
 static void make(struct backup_manifest m, const char *text)
@@ -42,8 +43,13 @@ static enum status check(const char *ids)
     }
     backup_chain_close(chain);
     chain = NULL;
-    enum status s =
-        backup_chain_open_filling(sources, strlen(ids), NO_SECRET, lost, &chain, &error);
+    filled.has_slot = lost;
+    enum status s = backup_chain_open_filling(sources,
+                                              strlen(ids),
+                                              NO_SECRET,
+                                              lost != NULL ? &filled : NULL,
+                                              &chain,
+                                              &error);
     return s == STATUS_OK ? backup_chain_check(chain, &error) : s;
 }
 
@@ -199,6 +205,12 @@ TEST(a_filler_gives_the_keys_that_lost_slots_lack_or_have_stale)
     make(manifest_of(3, 0), "Unew 0b=7 0c+2 Pc.0 Pc.1 0d=8 1a=9");
     check_yields("31", "Unew 0f+1 Pf.0 Pf.1 0b=7 0c=3 0d=8 1b=5 1a=9");
     CHECK_EQ(backup_counts_keys(&backup_chain_summary(chain)->filled), 3);
+    omap_put(&filled.deleted[0], bytes_of_text("f"), NULL);
+    omap_put(&filled.deleted[1], bytes_of_text("b"), NULL);
+    check_yields("31", "Unew 0b=7 0c=3 0d=8 1a=9");
+    struct backup_record queue = {.key.name = bytes_of_text("f"), .object.type = OBJECT_TYPE_LIST};
+    CHECK(!lost_slots_is_deleted(&filled, &queue));
+    lost_slots_deinit(&filled);
     check_yields("123", "Unew 0f+1 Pf.0 Pf.1 0b=7 0c+2 Pc.0 Pc.1 0d=8 1a=9");
     check_refused("12", STATUS_INVALID, "--fill-slots");
     /* The database B is that of the znodes. */
