@@ -340,6 +340,9 @@ static bool has_rights(struct follower *f)
     struct rights_check check;
     rights_check_init(&check, f->target);
     batch_begin(&check.keys, 0, f->masters.count > 1 ? "SCAN 0" : "FLUSHDB SYNC");
+    if (f->target->options->flushes) {
+        rights_check_stream(&check);
+    }
     bool has_all = rights_check_end(&check);
     rights_check_deinit(&check);
     return has_all;

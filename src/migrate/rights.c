@@ -1,5 +1,8 @@
 #include "migrate/rights.h"
 
+#include <stdlib.h>
+
+#include "command/command.h"
 #include "migrate/recreate.h"
 
 #define KEY " " TARGET_CHECKPOINT_KEY
@@ -84,6 +87,26 @@ void rights_check_key(struct rights_check *c, const struct rdb_item *item)
     if (batch_is_full(&c->keys)) {
         target_each_forbidden(c->target, &c->keys, list_refusal, c);
     }
+}
+
+/* A master sends no blocking command, and a user may well be denied the dangerous ones. */
+static void add_write(void *context, const struct command *command)
+{
+    struct rights_check *c = context;
+    unsigned kinds = CATEGORY_WRITE | CATEGORY_BLOCKING | CATEGORY_DANGEROUS;
+    if (command->section > SECTION_STREAM ||
+        (command_categories(command) & kinds) != CATEGORY_WRITE) {
+        return;
+    }
+    batch_begin(&c->keys, 0, command->name);
+    for (int i = 1; i < MAX(abs(command->arity), 2); i++) {
+        batch_add_words(&c->keys, "1");
+    }
+}
+
+void rights_check_stream(struct rights_check *c)
+{
+    command_each(add_write, c);
 }
 
 bool rights_check_end(struct rights_check *c)

@@ -19,6 +19,8 @@ void rights_check_deinit(struct rights_check *c);
 /* Asks the cluster whether the user lacks any keys. Only then is each of them tried. */
 void rights_check_begin(struct rights_check *c);
 void rights_check_key(struct rights_check *c, const struct rdb_item *item);
+/* Also tries each ordinary write that a master may send after its dump. */
+void rights_check_stream(struct rights_check *c);
 /* Lists what else is forbidden, and fails the target if anything is. */
 bool rights_check_end(struct rights_check *c);
 
