@@ -7,7 +7,9 @@
 #include "backup/footprint.h"
 #include "base/escape.h"
 
-#define PROBE_WORDS_MAX 5u
+#define PROBE_WORDS_MAX 4u
+/* The rights for this many keys are tried in one round trip. */
+#define KEY_PROBES_MAX 512u
 #define KEY_SHOWN_BYTES 100u
 /* An objection takes no further key once its list has this size. */
 #define KEY_LIST_BYTES 200u
@@ -126,13 +128,12 @@ void preflight_check_disks(const struct preflight_limits *l, uint64_t bytes, str
 
 /* ---- rights ---------------------------------------------------------------------------------- */
 
-/* Rights are judged before arguments, so these change nothing. Only ~* is likely to match "\1". */
+/* Rights are judged before arguments, so these change nothing. */
 static const struct probe {
     enum preflight_right right;
     const char *rule;
     const char *words[PROBE_WORDS_MAX];
 } probes[] = {
-    {PREFLIGHT_RECORDS, "~* +dougong|fill", {"DOUGONG", "FILL", "\1", "", ""}},
     {PREFLIGHT_RECORDS, "+dougong|catalog", {"DOUGONG", "CATALOG", "STATE"}},
     {PREFLIGHT_SETTINGS, "+config|set", {"CONFIG", "SET", "check-of-rights", ""}},
     {PREFLIGHT_DELTAS, "+dougong|standby", {"DOUGONG", "STANDBY", "CLUSTER"}},
@@ -190,6 +191,71 @@ static void describe_key(struct buf *out, struct backup_key key)
     } else {
         buf_printf(out, "database %u", key.database);
     }
+}
+
+static enum status send_key_probe(struct client_link *link, struct bytes key)
+{
+    struct bytes none = bytes_of_text("");
+    struct bytes args[] = {bytes_of_text("DOUGONG"), bytes_of_text("FILL"), key, none, none};
+    return link->send(link, args, COUNT_OF(args));
+}
+
+static enum status receive_key_probes(struct client_link *link, size_t count, uint64_t *refusals)
+{
+    for (struct client_reply reply; count > 0; count--) {
+        enum status s = client_receive(link, &reply);
+        *refusals += client_last_error(link, s) == CLIENT_NO_PERMISSION;
+        if (s != STATUS_OK && s != STATUS_INVALID) {
+            return s;
+        }
+    }
+    return STATUS_OK;
+}
+
+/* Ends with the first round trip that has a refusal. */
+static enum status probe_each_key(struct client_link *link,
+                                  struct backup_chain *chain,
+                                  uint64_t *refusals)
+{
+    struct backup_record r;
+    struct error ignored;
+    enum status s = STATUS_OK;
+    size_t sent = 0;
+    backup_chain_rewind(chain);
+    while (s == STATUS_OK && *refusals == 0 &&
+           backup_chain_next(chain, &r, &ignored) == STATUS_OK) {
+        if (backup_has_key(r.kind)) {
+            s = send_key_probe(link, r.key.name);
+            sent++;
+        }
+        if (s == STATUS_OK && sent == KEY_PROBES_MAX) {
+            s = receive_key_probes(link, sent, refusals);
+            sent = 0;
+        }
+    }
+    backup_chain_rewind(chain);
+    return s == STATUS_OK ? receive_key_probes(link, sent, refusals) : s;
+}
+
+/* Only ~* is likely to match the key "\1". A user who has that needs no pass through the keys. */
+enum status preflight_check_keys(struct client_link *link,
+                                 struct backup_chain *chain,
+                                 struct error *all)
+{
+    uint64_t refusals = 0;
+    enum status s = send_key_probe(link, bytes_of_text("\1"));
+    s = s == STATUS_OK ? receive_key_probes(link, 1, &refusals) : s;
+    if (s == STATUS_OK && refusals > 0 && chain != NULL) {
+        refusals = 0;
+        s = probe_each_key(link, chain, &refusals);
+    }
+    if (refusals > 0) {
+        error_join(
+            all,
+            STATUS_INVALID,
+            "NOPERM the user may not restore all keys: this takes the rights ~* +dougong|fill");
+    }
+    return s;
 }
 
 /* Nodes see only the pieces of a large record, and could not refuse to join them (MEM-2). */

@@ -40,6 +40,11 @@ enum preflight_right {
 MUST_CHECK enum status preflight_check_rights(struct client_link *link,
                                               unsigned rights,
                                               struct error *all);
+/* Likewise checks the right to restore the keys of a chain, which it rewinds. NULL means any key.
+ */
+MUST_CHECK enum status preflight_check_keys(struct client_link *link,
+                                            struct backup_chain *chain,
+                                            struct error *all);
 void preflight_check_maxmemory(const struct preflight_limits *l, uint64_t bytes, struct error *all);
 /* Returns how much the data may take on the disks, after compression. */
 uint64_t preflight_disk_bytes_max(const struct preflight_limits *l);

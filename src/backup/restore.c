@@ -230,6 +230,11 @@ static void check_maxmemory(struct restore *r, struct preflight_limits *l, struc
     error_join(all, own.code, own.text);
 }
 
+static struct backup_chain *chain_of(struct restore *r)
+{
+    return r->feed.chain;
+}
+
 static void check_chain(struct restore *r, const struct preflight_limits *l, struct error *all)
 {
     preflight_check_backup(l, r->feed.chain, r->options->note, all);
@@ -250,6 +255,9 @@ static enum status run_preflight(struct restore *r)
         rights |= PREFLIGHT_SETTINGS;
     }
     enum status s = preflight_check_rights(r->link, rights, &all);
+    /* Deltas may bring further keys, so a flush needs the right to all of them. */
+    struct backup_chain *keys = r->options->flushes ? NULL : r->full_backup(r);
+    s = s == STATUS_OK ? preflight_check_keys(r->link, keys, &all) : s;
     s = s == STATUS_OK ? preflight_ask(r->link, &limits) : s;
     if (s != STATUS_OK) {
         return s;
@@ -563,6 +571,7 @@ enum status backup_restore(struct client_link *link,
     struct restore *r = create(link, options);
     r->feed.chain = chain;
     r->check_data = check_chain;
+    r->full_backup = chain_of;
     r->summary = backup_chain_summary(chain);
     (void)snprintf(r->id,
                    sizeof r->id,

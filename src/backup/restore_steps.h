@@ -33,6 +33,7 @@ struct restore {
     enum status (*attempt)(struct restore *r);
     /* This adds what speaks against the records that will be sent. */
     void (*check_data)(struct restore *r, const struct preflight_limits *l, struct error *all);
+    struct backup_chain *(*full_backup)(struct restore *r); /* NULL if none is open */
     unsigned rights; /* a sum of enum preflight_right, beyond those that the summary implies */
     bool has_passed_preflight;
     bool takes_deltas;

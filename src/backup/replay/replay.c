@@ -436,12 +436,20 @@ enum status replay_until(struct replay *r, uint64_t time_ms)
 
 /* ---- the whole ------------------------------------------------------------------------------- */
 
+static struct backup_chain *full_backup_of(struct restore *restore)
+{
+    struct replay *r = replay_of(restore);
+    const struct timeline *t = &r->timeline;
+    return t->path_count > 0 ? t->path[t->path_count - 1].chain : r->file.chain;
+}
+
 struct replay *replay_create(struct client_link *link, const struct replay_options *options)
 {
     struct replay *r = mem_alloc_zero(sizeof *r);
     restore_init(&r->restore, link, &options->restore);
     r->restore.takes_deltas = true;
     r->restore.summary = &r->needs;
+    r->restore.full_backup = full_backup_of;
     r->restore.check_data = replay_check_data;
     r->restore.rights = PREFLIGHT_DELTAS;
     r->options = options;

@@ -130,6 +130,22 @@ def test_rights_and_memory_are_checked_first() -> None:
         tool.wait_said("and follows")
 
 
+@long(*SOURCES)
+def test_a_restore_takes_only_the_rights_to_its_keys() -> None:
+    source = Source(Members(1, 1))
+    source.do("FLUSHALL", "MSET" + "".join(f" app:{i} 1" for i in range(1200)), "SET other 1")
+    with source.followed():
+        full = source.files()[0]
+    for files in full, source.folder:
+        node = new_node()
+        done(node, "ACL", "SETUSER", "default", "resetkeys", "~app:*")
+        check_says(node.verb("restore", files, status=1), "may not restore all keys")
+        check_eq(node.call("DBSIZE"), 0, "an open cluster")
+        done(node, "ACL", "SETUSER", "default", "~other")
+        node.verb("restore", files)
+        check_eq(node.call("DBSIZE"), 1201, "the keys")
+
+
 def wait_warned(node: Member) -> None:
     def is_warned() -> bool:
         return "standby-over-limit" in str(node.call("DOUGONG", "DOCTOR"))
@@ -211,6 +227,9 @@ def test_a_live_import_names_what_is_too_large() -> None:
         done(client, "XADD", "events", "*", "a", LARGE[:MIB], "b", LARGE[:MIB], "c", "more")
         done(client, "RPUSH", "tiny", *[1] * 300_000)
         done(client, "SET", "fits", b"x" * (7 * MIB))
+        small.call("ACL", "SETUSER", "mover", *"on nopass ~* +@all -incr -blpop -swapdb".split())
+        said = small.verb(*follow, "--flush", "--user", "mover", "--pass", "any", status=1)
+        check(said.count("cannot send") == 1 and "incr" in said, said)
         check_says(small.verb(*follow, "--flush", status=1), '"events"', "--skip")
         check_eq(small.call("GET", "kept"), b"1", "the key")
         with Tool(small.verb_words(*follow, "--flush", "--skip")) as tool:
