@@ -353,7 +353,7 @@ PLANS = [
     Plan("volumes", first(100, 2000), sample=2, sources=["src/cluster/identity/"]),
     Plan(
         "switchover",
-        first(60),
+        first(30),
         sample=1,
         checked=1,
         sources=["src/backup/", "src/shard/loading/", "sim/clients/switchover/"],

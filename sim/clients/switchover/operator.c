@@ -3,7 +3,7 @@
 #include "sim/clients/backup/backups.h"
 #include "sim/clients/switchover/sites.h"
 
-#define ROUNDS 10u
+#define ROUNDS 20u /* ten times there, and ten times back */
 #define POLL_US (100 * MS_US)
 #define EXPIRY_US (3 * SECOND_US) /* Nothing that churn lets expire lives longer. */
 #define CALLS 700u
