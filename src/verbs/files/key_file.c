@@ -130,12 +130,13 @@ static const char *read_descriptor(struct key_file *k, int fd)
 {
     uint8_t bytes[KEY_FILE_BYTES_MAX + 1];
     size_t size = 0;
-    for (ssize_t got = 1; got != 0 && size<sizeof bytes; size += got> 0 ? (size_t)got : 0) {
+    for (ssize_t got = 1; got != 0 && size < sizeof bytes;) {
         got = read(fd, bytes + size, sizeof bytes - size);
         if (got < 0 && errno != EINTR) {
             explicit_bzero(bytes, size);
             return strerror(errno);
         }
+        size += got > 0 ? (size_t)got : 0;
     }
     return parse_and_wipe(k, bytes, size);
 }

@@ -14,13 +14,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/ioctl.h>
-#include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/assert.h"
 #include "base/list.h"
 #include "base/mem.h"
+#include "verbs/entropy.h"
 #include "verbs/files/descriptor.h"
 
 #define MODE 0600
@@ -49,12 +49,6 @@ struct output {
 static enum status fail(const struct output *o, struct error *error)
 {
     return error_set(error, descriptor_failure(), "cannot write %s: %s", o->name, strerror(errno));
-}
-
-static void draw(void *out, size_t size)
-{
-    int result = getentropy(out, size);
-    ensure(result == 0);
 }
 
 static bool is_same_file(const struct stat *a, const struct stat *b)
@@ -105,7 +99,7 @@ static bool open_directory(struct output *o, const char *path)
 static void create_file(struct output *o)
 {
     uint64_t number = 0;
-    draw(&number, sizeof number);
+    entropy_draw(NULL, (uint8_t *)&number, sizeof number);
     (void)
         snprintf(o->hidden_name, sizeof o->hidden_name, OUTPUT_HIDDEN_PREFIX "%016" PRIx64, number);
     if (access(OWN_DESCRIPTORS, X_OK) == 0) {
@@ -174,7 +168,7 @@ struct backup_writer *output_create_writer(struct output *o, struct bytes secret
     struct backup_writer_config config = {.sink = &o->sink,
                                           .secret = secret,
                                           .block_bytes = OUTPUT_BLOCK_BYTES};
-    draw(config.salt, sizeof config.salt);
+    entropy_draw(NULL, config.salt, sizeof config.salt);
     return backup_writer_create(&config);
 }
 
