@@ -121,9 +121,9 @@ endif
 # These must be static, and `dependency` would take a shared library if it found no other.
 static_deps = {}
 foreach key, wanted : {
-    # Other versions lose acknowledged writes or have another interface (src/consensus/README.md).
+    # Other versions lose acknowledged writes or have another interface (src/replication/consensus/README.md).
     'raft': {'names': ['raft'], 'version': '==0.22.1'},
-    # The sandbox knows the layout of this version's structures (src/sandbox/README.md).
+    # The sandbox knows the layout of this version's structures (src/command/sandbox/README.md).
     'lua': {'names': ['lua5.1', 'lua-5.1', 'lua51', 'lua'], 'version': '==5.1.5'},
     'bitop': {'names': ['lua5.1-bitop'], 'version': []},
 }
@@ -143,63 +143,77 @@ lua_dep = [static_deps['bitop'], static_deps['lua']]
 
 subdir('lib')
 
-# One static library per room, from the lowest line up; a room links only what is below it.
+# One static library per room, from the lowest floor up; a room links only what is below it.
 root_inc = include_directories('.', 'src')
 subdir('src/base')
-subdir('src/env')
-subdir('src/console')
-subdir('src/protocol')
-subdir('src/config')
-subdir('src/audit')
-subdir('src/metrics')
-subdir('src/cipher')
-subdir('src/store')
-subdir('src/tls')
-subdir('src/log')
-subdir('src/peer')
-subdir('src/consensus')
-subdir('src/acl')
-subdir('src/data')
-subdir('src/placement')
-subdir('src/sandbox')
-subdir('src/pubsub')
-subdir('src/wait')
-subdir('src/clock')
-subdir('src/evict')
-subdir('src/notify')
-subdir('src/recovery')
-subdir('src/doctor')
-subdir('src/keyspace')
-subdir('src/znode')
-subdir('src/lock')
-subdir('src/format')
-subdir('src/snapshot')
+subdir('src/base/env')
+subdir('src/base/config')
+subdir('src/base/protocol')
+subdir('src/base/metrics')
+
+subdir('src/security/audit')
+subdir('src/security/cipher')
+subdir('src/security/acl')
+subdir('src/security/tls')
+
+subdir('src/storage/store')
+subdir('src/storage/log')
+
+subdir('src/replication/peer')
+subdir('src/replication/clock')
+subdir('src/replication/consensus')
+
+subdir('src/model/data')
+subdir('src/model/evict')
+subdir('src/model/keyspace')
+subdir('src/model/lock')
+subdir('src/model/format')
+subdir('src/model/znode')
+
+subdir('src/planning/placement')
+subdir('src/planning/doctor')
+subdir('src/planning/recovery')
+
+subdir('src/messaging/pubsub')
+subdir('src/messaging/wait')
+subdir('src/messaging/notify')
+
+subdir('src/command/sandbox')
 subdir('src/command')
+
+subdir('src/shard/snapshot')
 subdir('src/shard')
+
 subdir('src/gateway/router')
 subdir('src/gateway/call')
-subdir('src/gateway/watches')
 subdir('src/gateway/txn')
 subdir('src/gateway/catalog')
 subdir('src/gateway/locker')
 subdir('src/gateway/changes')
 subdir('src/gateway/session')
-subdir('src/disk')
-subdir('src/front')
+
+subdir('src/cluster/disk')
 subdir('src/cluster')
+
+subdir('src/ports/watches')
+subdir('src/ports/front')
+subdir('src/ports/sentinel')
+
 subdir('src/node')
-subdir('src/client')
-subdir('src/backup')
-subdir('src/migrate')
-subdir('src/rescue')
-subdir('src/http')
+subdir('src/node/console')
+subdir('src/node/http')
+
+subdir('src/program/client')
+subdir('src/program/backup')
+subdir('src/program/migrate')
+subdir('src/program/rescue')
 
 # Programs stand here, so that they land at the top of the build directory.
 if 'node' in programs or 'unit' in programs
     subdir('adapters/uv')
     subdir('adapters/mhd')
-    subdir('src/verbs')
-    subdir('src/main')
+    subdir('src/program/verbs')
+    subdir('src/program/main')
 endif
 if 'node' in programs
     executable('dougong', main_sources, dependencies: main_dep, install: true)

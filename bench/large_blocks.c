@@ -1,4 +1,5 @@
-/* Times how malloc grows a large value. src/main/README.md has the commands and the results. */
+/* Times how malloc grows a large value. src/program/main/README.md has the commands and the
+ * results. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -27,7 +27,7 @@ WINDOW_SECONDS = 0.3
 
 
 def console_periods(groups: int) -> dict[str, float]:
-    """Returns the seconds between the requests of src/console/page/state.js."""
+    """Returns the seconds between the requests of src/node/console/page/state.js."""
     return {
         **dict.fromkeys(["doctor", "nodes"], 1),
         **dict.fromkeys(["status", "events", "hotkeys"], 2),

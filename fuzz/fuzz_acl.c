@@ -6,12 +6,12 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "acl/patches.h"
-#include "acl/rights.h"
-#include "acl/rules.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "command/rights.h"
+#include "security/acl/patches.h"
+#include "security/acl/rights.h"
+#include "security/acl/rules.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

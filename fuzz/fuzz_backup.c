@@ -3,11 +3,11 @@
  * then taken as frames, each a kind, a u16 size and the contents, and written with valid checksums.
  * A manifest begins the next file, and an empty trailer stands for the right one.
  */
-#include "backup/chain.h"
-#include "backup/frames.h"
-#include "backup/reader.h"
 #include "base/codec.h"
-#include "migrate/export.h"
+#include "program/backup/chain.h"
+#include "program/backup/frames.h"
+#include "program/backup/reader.h"
+#include "program/migrate/export.h"
 
 #define FILES_MAX 4u
 #define INPUT_BYTES_MAX (64u * KIB)

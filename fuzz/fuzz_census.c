@@ -1,6 +1,6 @@
 /* Fuzzes a message about the bytes of groups, and the conclusions that a node draws from it. */
 #include "base/assert.h"
-#include "evict/census_channel.h"
+#include "model/evict/census_channel.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

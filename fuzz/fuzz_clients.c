@@ -3,9 +3,9 @@
  * a client sends commands that are relayed. The client must get only whole replies, and nothing may
  * stay behind. The input is a series of steps, each with its size in one byte and then its bytes.
  */
+#include "base/protocol/resp_reply.h"
 #include "gateway/session/remote/internal.h"
 #include "node/zookeeper_world.h"
-#include "protocol/resp_reply.h"
 
 #define PEER 2u
 #define STEPS_MAX 32u

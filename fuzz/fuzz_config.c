@@ -2,8 +2,8 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/config/sources.h"
 #include "command/admin/settings_table.h"
-#include "config/sources.h"
 
 #define VARIABLE_BYTES 256
 

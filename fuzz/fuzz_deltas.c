@@ -3,10 +3,10 @@
  * It then describes cuts: each has a byte for its files, one for their fault, one for the fault's
  * place, and records behind a byte for their size. No file with a fault may ever be chosen.
  */
-#include "backup/frames.h"
-#include "backup/timeline.h"
-#include "backup/timestamp.h"
 #include "base/level.h"
+#include "program/backup/frames.h"
+#include "program/backup/timeline.h"
+#include "program/backup/timestamp.h"
 
 #define CUTS_MAX 8u
 #define TEXT_BYTES_MAX 64u

@@ -2,8 +2,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "doctor/diagnosis.h"
-#include "protocol/resp_reply.h"
+#include "base/protocol/resp_reply.h"
+#include "planning/doctor/diagnosis.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -8,8 +8,8 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/mem.h"
-#include "format/entry.h"
-#include "format/script_message.h"
+#include "model/format/entry.h"
+#include "model/format/script_message.h"
 
 #define ENCODED_BYTES_MAX ((size_t)64 * 1024 * 1024)
 

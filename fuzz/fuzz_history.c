@@ -1,6 +1,6 @@
 /* Fuzzes the records, state, messages and positions of the history, and a cursor on any rows. */
 #include "base/crc.h"
-#include "format/history_message.h"
+#include "model/format/history_message.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -6,7 +6,7 @@
 #include <stdint.h>
 
 #include "base/assert.h"
-#include "sandbox/sandbox.h"
+#include "command/sandbox/sandbox.h"
 
 /* A pattern could otherwise make the fuzzer spend its time on a few inputs. */
 #define WORK_MAX 1000000u

@@ -3,11 +3,11 @@
 #include <stdint.h>
 
 #include "base/assert.h"
+#include "base/protocol/resp_reply.h"
+#include "base/protocol/resp_writer.h"
 #include "cluster/reports/load_report.h"
 #include "cluster/reports/size_report.h"
 #include "command/admin/slowlog.h"
-#include "protocol/resp_reply.h"
-#include "protocol/resp_writer.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

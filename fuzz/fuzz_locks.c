@@ -10,9 +10,9 @@
 #include "base/endian.h"
 #include "base/limits.h"
 #include "base/omap.h"
-#include "data/slot.h"
-#include "lock/table.h"
-#include "protocol/resp_reply.h"
+#include "base/protocol/resp_reply.h"
+#include "model/data/slot.h"
+#include "model/lock/table.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

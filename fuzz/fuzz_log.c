@@ -13,8 +13,8 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "log/log_cipher.h"
-#include "log/log_recovery.h"
+#include "storage/log/log_cipher.h"
+#include "storage/log/log_recovery.h"
 
 #define SEGMENTS_MAX 4u
 #define SEGMENT_BYTES 12288u

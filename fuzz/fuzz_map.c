@@ -6,9 +6,9 @@
 #include <stdint.h>
 
 #include "base/assert.h"
-#include "placement/map_edit.h"
-#include "placement/moves.h"
-#include "placement/planner.h"
+#include "planning/placement/map_edit.h"
+#include "planning/placement/moves.h"
+#include "planning/placement/planner.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -8,7 +8,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/mem.h"
-#include "consensus/message.h"
+#include "replication/consensus/message.h"
 
 #define ENCODED_BYTES_MAX ((size_t)64 * 1024 * 1024)
 

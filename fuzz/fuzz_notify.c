@@ -8,8 +8,8 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "notify/tracking.h"
-#include "peer/channel.h"
+#include "messaging/notify/tracking.h"
+#include "replication/peer/channel.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

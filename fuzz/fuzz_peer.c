@@ -11,11 +11,11 @@
 #include "base/assert.h"
 #include "base/crc.h"
 #include "base/endian.h"
+#include "base/env/timers.h"
 #include "base/mem.h"
 #include "base/prng.h"
-#include "env/timers.h"
-#include "peer/peer_frame.h"
-#include "peer/peers.h"
+#include "replication/peer/peer_frame.h"
+#include "replication/peer/peers.h"
 
 #define SELF 2u
 #define NODES 3u

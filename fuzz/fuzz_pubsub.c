@@ -8,9 +8,9 @@
 #include "base/assert.h"
 #include "base/level.h"
 #include "base/mem.h"
-#include "peer/channel.h"
-#include "protocol/resp_reply.h"
-#include "pubsub/pubsub.h"
+#include "base/protocol/resp_reply.h"
+#include "messaging/pubsub/pubsub.h"
+#include "replication/peer/channel.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

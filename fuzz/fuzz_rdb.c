@@ -1,6 +1,6 @@
 /* Fuzzes what an import reads: a dump, whose values all become pieces, or a replication stream. */
-#include "migrate/recreate.h"
-#include "migrate/replay.h"
+#include "program/migrate/recreate.h"
+#include "program/migrate/replay.h"
 
 #define INPUT_BYTES_MAX (8u * KIB)
 

@@ -1,5 +1,5 @@
 /* Fuzzes the orders and reports of a recovery, and the map that follows from a report. */
-#include "recovery/plan.h"
+#include "planning/recovery/plan.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

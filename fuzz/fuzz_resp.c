@@ -12,9 +12,9 @@
 #include "base/bytes.h"
 #include "base/mem.h"
 #include "base/prng.h"
-#include "protocol/resp_parser.h"
-#include "protocol/resp_reply.h"
-#include "protocol/resp_writer.h"
+#include "base/protocol/resp_parser.h"
+#include "base/protocol/resp_reply.h"
+#include "base/protocol/resp_writer.h"
 
 #define TRACE_BYTES_MAX ((size_t)256 * MIB)
 

@@ -2,11 +2,11 @@
  * Takes any bytes as each token of DIGEST-MD5, as a login, as the id of an ACL, and as the subject
  * of a certificate. fuzz_zookeeper.c has the exchange with a whole node.
  */
-#include "acl/digest_md5.h"
 #include "base/assert.h"
 #include "base/limits.h"
-#include "tls/subject.h"
-#include "znode/principal.h"
+#include "model/znode/principal.h"
+#include "security/acl/digest_md5.h"
+#include "security/tls/subject.h"
 
 static const struct digest nonce;
 

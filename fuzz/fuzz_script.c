@@ -3,9 +3,9 @@
  * sandbox must then be as good as new. A command's reply is its last argument, if that is a reply.
  */
 #include "base/assert.h"
-#include "protocol/resp_reply.h"
-#include "protocol/resp_writer.h"
-#include "sandbox/sandbox.h"
+#include "base/protocol/resp_reply.h"
+#include "base/protocol/resp_writer.h"
+#include "command/sandbox/sandbox.h"
 
 #define WORK_MAX 1000000u
 

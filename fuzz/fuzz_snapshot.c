@@ -9,7 +9,7 @@
 #include "base/bytes.h"
 #include "base/crc.h"
 #include "base/endian.h"
-#include "snapshot/message.h"
+#include "shard/snapshot/message.h"
 
 #define ENCODED_BYTES_MAX ((size_t)64 * 1024 * 1024)
 #define AT_CRC 44u

@@ -8,9 +8,9 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
-#include "tls/engine.h"
-#include "tls/issue.h"
-#include "tls/seeded.h"
+#include "security/tls/engine.h"
+#include "security/tls/issue.h"
+#include "security/tls/seeded.h"
 
 #define NOW_MS 1700000000000u
 #define ADDRESS "node:1"

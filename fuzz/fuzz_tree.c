@@ -3,7 +3,7 @@
  * reported as damage. The input is a script, the object's value and the pages, each behind a u16
  * size.
  */
-#include "keyspace/verify.h"
+#include "model/keyspace/verify.h"
 
 #define PAGES_MAX 16u
 #define STEPS_MAX 32u

@@ -1,6 +1,6 @@
 /* Fuzzes a message about the uses of keys. What the node then passes on must be well-formed. */
 #include "base/assert.h"
-#include "evict/recency.h"
+#include "model/evict/recency.h"
 
 #define TABLE_BYTES (96u * KIB)
 

@@ -7,8 +7,8 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "peer/channel.h"
-#include "wait/waits.h"
+#include "messaging/wait/waits.h"
+#include "replication/peer/channel.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

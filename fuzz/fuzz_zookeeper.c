@@ -3,9 +3,9 @@
  * or the connection a close, within the memory budget. Nothing may stay behind, and the node must
  * still serve the next client. The first byte has the modes below.
  */
-#include "acl/digest_md5.h"
-#include "front/zookeeper/port.h"
 #include "node/zookeeper_world.h"
+#include "ports/front/zookeeper/port.h"
+#include "security/acl/digest_md5.h"
 
 enum mode {
     HAS_SESSION = 1,   /* A good handshake comes first. */

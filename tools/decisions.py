@@ -21,7 +21,7 @@ ENGLISH = re.compile(r"[a-z]{2}[,:;]? [A-Za-z]|[A-Za-z,:;] [a-z]{2}")
 ERROR_TEXT = re.compile(r"\berror(?:\.|->)text\b")
 # These files may read English, for these reasons.
 READERS = {
-    "src/store/engine_rocks.c": "RocksDB's C interface gives a failure only as a text",
+    "src/storage/store/engine_rocks.c": "RocksDB's C interface gives a failure only as a text",
 }
 TABLE = "src/command/table.c"
 ROW_VARIABLE = re.compile(r"\bstruct command \*(?:const )?(\w+)")

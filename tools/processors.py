@@ -19,7 +19,7 @@ INEXACT = re.compile(
 # These files may call them, for these reasons.
 INEXACT_USERS = {
     "src/command/geo/area.c": "only one node computes a distance, and the others get its result",
-    "src/verbs/ring_svg.c": "it draws a picture",
+    "src/program/verbs/ring_svg.c": "it draws a picture",
 }
 # A call of one of these changes what the next returns. In sim, their callers count as well.
 CONSUMERS = re.compile(

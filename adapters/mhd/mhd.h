@@ -2,7 +2,7 @@
 #ifndef MHD_MHD_H
 #define MHD_MHD_H
 
-#include "env/http.h"
+#include "base/env/http.h"
 
 /* These are its socket, a socket pair, and another socket that shakes hands or closes meanwhile. */
 #define MHD_FILES_PER_CONNECTION 4u

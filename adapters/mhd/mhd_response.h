@@ -2,7 +2,7 @@
 #ifndef MHD_MHD_RESPONSE_H
 #define MHD_MHD_RESPONSE_H
 
-#include "env/http.h"
+#include "base/env/http.h"
 
 struct MHD_Response;
 

@@ -2,8 +2,8 @@
 #ifndef UV_UV_APPENDER_H
 #define UV_UV_APPENDER_H
 
+#include "base/env/appender.h"
 #include "base/status.h"
-#include "env/appender.h"
 
 /* A stop waits for a stalled disk no longer than this. */
 #define UV_APPENDER_CLOSE_MS 2000u

@@ -6,7 +6,7 @@
 #ifndef UV_UV_ENV_H
 #define UV_UV_ENV_H
 
-#include "env/env.h"
+#include "base/env/env.h"
 
 /*
  * This many file descriptors are reserved for the node itself, in addition to those for the store's

@@ -4,9 +4,9 @@
 
 #include <uv.h>
 
+#include "base/env/env.h"
+#include "base/env/timers.h"
 #include "base/limits.h"
-#include "env/env.h"
-#include "env/timers.h"
 #include "uv_log.h"
 #include "uv_shared.h"
 

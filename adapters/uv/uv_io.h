@@ -7,8 +7,8 @@
 
 #include <stdatomic.h>
 
+#include "base/env/io_policy.h"
 #include "base/limits.h"
-#include "env/io_policy.h"
 #include "uv_internal.h"
 
 /* A thread takes no more work while the grown buffers of its sockets hold this much (UV-14). */

@@ -2,7 +2,7 @@
 #ifndef UV_UV_LOG_H
 #define UV_UV_LOG_H
 
-#include "env/env.h"
+#include "base/env/env.h"
 
 /* Writes one line in one piece. It may be called on any thread. */
 void uv_log_line(enum env_level level, const char *format, ...)

@@ -12,9 +12,9 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/env/shares.h"
 #include "base/limits.h"
 #include "base/mem.h"
-#include "env/shares.h"
 #include "uv_internal.h"
 
 /* A fleet connects all at once after a restart. Linux lowers this to net.core.somaxconn. */

@@ -12,7 +12,7 @@
 #include <sys/auxv.h>
 #include <unistd.h>
 
-#include "main/bundle.h"
+#include "program/main/bundle.h"
 
 #define EXIT_CANNOT_RUN 127 /* as from a shell or a loader */
 #define LOADER_OPTION "--library-path"

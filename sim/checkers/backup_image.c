@@ -5,9 +5,9 @@
 
 #include "base/assert.h"
 #include "base/level.h"
+#include "base/protocol/resp_parser.h"
+#include "base/protocol/resp_writer.h"
 #include "command/command.h"
-#include "protocol/resp_parser.h"
-#include "protocol/resp_writer.h"
 
 #define COMMAND_BYTES 128u
 #define SERIAL_STEP ((uint64_t)1 << 20) /* No object has so many pages. */

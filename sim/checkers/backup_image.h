@@ -6,10 +6,10 @@
 #ifndef SIM_CHECKERS_BACKUP_IMAGE_H
 #define SIM_CHECKERS_BACKUP_IMAGE_H
 
-#include "acl/users.h"
-#include "backup/chain.h"
 #include "gateway/catalog/libraries.h"
-#include "keyspace/view.h"
+#include "model/keyspace/view.h"
+#include "program/backup/chain.h"
+#include "security/acl/users.h"
 
 struct image {
     struct view view;

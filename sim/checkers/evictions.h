@@ -6,7 +6,7 @@
 #define SIM_CHECKERS_EVICTIONS_H
 
 #include "base/omap.h"
-#include "data/row.h"
+#include "model/data/row.h"
 #include "sim/checkers/tally.h"
 #include "sim/clients/client.h"
 

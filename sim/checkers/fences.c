@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "data/slot.h"
+#include "model/data/slot.h"
 
 /* A tag is the number of a write plus this, so that all have the same length. */
 #define TAG_FIRST 10000u

@@ -7,8 +7,8 @@
 #define SIM_CHECKERS_LOCK_HOLDERS_H
 
 #include "base/list.h"
-#include "lock/notice.h"
-#include "lock/request.h"
+#include "model/lock/notice.h"
+#include "model/lock/request.h"
 #include "sim/machine/world.h"
 
 /* Lock i is called "lock:i". The last one is a semaphore. */

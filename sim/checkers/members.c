@@ -5,11 +5,11 @@
 #include "base/assert.h"
 #include "base/crc.h"
 #include "base/mem.h"
-#include "consensus/replica.h"
-#include "data/row.h"
-#include "placement/moves.h"
-#include "placement/planner.h"
-#include "store/engine.h"
+#include "model/data/row.h"
+#include "planning/placement/moves.h"
+#include "planning/placement/planner.h"
+#include "replication/consensus/replica.h"
+#include "storage/store/engine.h"
 
 /* This is the newest replica that one node was seen to have of a group. */
 struct life {

@@ -5,7 +5,7 @@
 #ifndef SIM_CHECKERS_MEMBERS_H
 #define SIM_CHECKERS_MEMBERS_H
 
-#include "placement/map.h"
+#include "planning/placement/map.h"
 #include "sim/machine/env.h"
 
 #define ROSTER_GROUPS_MAX SIM_GROUPS_MAX

@@ -6,7 +6,7 @@
 #define SIM_CHECKERS_MIRRORS_H
 
 #include "base/omap.h"
-#include "data/history.h"
+#include "model/data/history.h"
 
 struct mirrored_key {
     uint64_t version;

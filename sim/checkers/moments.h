@@ -5,7 +5,7 @@
 #ifndef SIM_CHECKERS_MOMENTS_H
 #define SIM_CHECKERS_MOMENTS_H
 
-#include "backup/directory.h"
+#include "program/backup/directory.h"
 #include "sim/checkers/backup_image.h"
 #include "sim/machine/world.h"
 

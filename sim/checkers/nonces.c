@@ -6,7 +6,7 @@
 
 #include <stdlib.h>
 
-#include "cipher/cipher.h"
+#include "security/cipher/cipher.h"
 
 #define BLOCK_BYTES 16u
 

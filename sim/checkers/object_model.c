@@ -1,8 +1,8 @@
 #include "sim/checkers/object_model.h"
 
 #include "base/assert.h"
-#include "keyspace/hash.h"
-#include "protocol/resp_reply.h"
+#include "base/protocol/resp_reply.h"
+#include "model/keyspace/hash.h"
 #include "sim/clients/values.h"
 
 /* A collection of at most this size counts as small, and a string beyond that one as large. */

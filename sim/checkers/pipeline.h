@@ -13,7 +13,7 @@
 #define SIM_CHECKERS_PIPELINE_H
 
 #include "base/prng.h"
-#include "protocol/resp_reply.h"
+#include "base/protocol/resp_reply.h"
 #include "sim/checkers/linearizability.h"
 
 #define PIPELINE_KEYS 24u

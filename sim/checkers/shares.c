@@ -2,7 +2,7 @@
 
 #include <math.h>
 
-#include "placement/planner.h"
+#include "planning/placement/planner.h"
 
 #define OFF_MAX 1.001
 

@@ -6,8 +6,8 @@
 #define SIM_CHECKERS_SLOT_MAPS_H
 
 #include "base/redis_id.h"
-#include "data/slot_set.h"
-#include "placement/map.h"
+#include "model/data/slot_set.h"
+#include "planning/placement/map.h"
 #include "sim/machine/network.h"
 
 /* A run has at most so many nodes, one after the other. They are numbered as they are first seen.

@@ -4,7 +4,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
-#include "data/slot.h"
+#include "model/data/slot.h"
 
 #define SKEW_CLIENT (SIM_CLIENTS_MAX - 1)
 #define TICK_US (250 * MS_US)

@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
-#include "protocol/resp_writer.h"
+#include "base/protocol/resp_writer.h"
 #include "sim/clients/values.h"
 
 #define ASKERS_CLIENT (SIM_CLIENTS_MAX - 1)

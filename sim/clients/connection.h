@@ -2,7 +2,7 @@
 #ifndef SIM_CLIENTS_CONNECTION_H
 #define SIM_CLIENTS_CONNECTION_H
 
-#include "protocol/resp_reply.h"
+#include "base/protocol/resp_reply.h"
 #include "sim/clients/client.h"
 
 struct asker {

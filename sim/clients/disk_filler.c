@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/limits.h"
 #include "base/mem.h"
-#include "protocol/resp_reply.h"
+#include "base/protocol/resp_reply.h"
 #include "sim/clients/values.h"
 
 #define DISK_FILLER_CLIENT (SIM_CLIENTS_MAX - 1)

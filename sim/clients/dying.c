@@ -5,9 +5,9 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
-#include "data/slot.h"
+#include "base/protocol/resp_reply.h"
 #include "gateway/router/router.h"
-#include "protocol/resp_reply.h"
+#include "model/data/slot.h"
 #include "sim/clients/values.h"
 #include "sim/machine/env.h"
 

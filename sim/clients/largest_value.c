@@ -5,8 +5,8 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "data/slot.h"
-#include "protocol/resp_reply.h"
+#include "base/protocol/resp_reply.h"
+#include "model/data/slot.h"
 #include "sim/clients/large_values.h"
 #include "sim/clients/values.h"
 

@@ -3,7 +3,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
-#include "protocol/resp_writer.h"
+#include "base/protocol/resp_writer.h"
 #include "sim/checkers/object_model.h"
 #include "sim/clients/values.h"
 

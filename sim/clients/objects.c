@@ -3,7 +3,7 @@
 #include "base/assert.h"
 #include "base/level.h"
 #include "base/mem.h"
-#include "protocol/resp_reply.h"
+#include "base/protocol/resp_reply.h"
 #include "sim/checkers/backup_image.h"
 #include "sim/checkers/object_model.h"
 #include "sim/clients/client.h"

@@ -4,8 +4,8 @@
  */
 #include <stdio.h>
 
-#include "acl/digest_md5.h"
-#include "protocol/jute.h"
+#include "base/protocol/jute.h"
+#include "security/acl/digest_md5.h"
 #include "sim/clients/users.h"
 
 #define PATIENCE_US (6 * SECOND_US)

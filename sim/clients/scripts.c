@@ -4,8 +4,8 @@
 
 #include "base/assert.h"
 #include "base/level.h"
+#include "base/protocol/resp_writer.h"
 #include "command/command.h"
-#include "protocol/resp_writer.h"
 #include "sim/clients/script_text.h"
 #include "sim/clients/values.h"
 

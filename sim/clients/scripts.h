@@ -14,8 +14,8 @@
 #ifndef SIM_CLIENTS_SCRIPTS_H
 #define SIM_CLIENTS_SCRIPTS_H
 
-#include "protocol/resp_reply.h"
-#include "sandbox/sandbox.h"
+#include "base/protocol/resp_reply.h"
+#include "command/sandbox/sandbox.h"
 #include "sim/machine/env.h"
 
 #define SCRIPTS_LOADS_MAX 24u

@@ -5,8 +5,8 @@
 
 #include "base/limits.h"
 #include "base/prng.h"
-#include "keyspace/hash.h"
-#include "protocol/resp_writer.h"
+#include "base/protocol/resp_writer.h"
+#include "model/keyspace/hash.h"
 
 #define PADDING_BYTES_MAX 500u
 /* One element in so many is larger than a page. */

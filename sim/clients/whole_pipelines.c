@@ -5,7 +5,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
-#include "protocol/resp_reply.h"
+#include "base/protocol/resp_reply.h"
 #include "sim/clients/values.h"
 #include "sim/machine/env.h"
 

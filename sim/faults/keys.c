@@ -4,11 +4,11 @@
 
 #include "base/crc.h"
 #include "base/level.h"
+#include "cluster/disk/space.h"
 #include "cluster/identity/identity.h"
-#include "disk/space.h"
-#include "log/log_format.h"
 #include "sim/machine/disk_image.h"
 #include "sim/machine/internal.h"
+#include "storage/log/log_format.h"
 
 #define REKEY_OPERATIONS_MAX 16u
 

@@ -1,6 +1,6 @@
 #include "sim/faults/member_steps.h"
 
-#include "placement/moves.h"
+#include "planning/placement/moves.h"
 
 #define PURPOSE_STEPS 942u
 #define AIM_US_MAX (3 * SECOND_US)

@@ -1,8 +1,8 @@
 #include "sim/faults/operator.h"
 
 #include "base/assert.h"
-#include "placement/map_edit.h"
-#include "placement/planner.h"
+#include "planning/placement/map_edit.h"
+#include "planning/placement/planner.h"
 
 #define PURPOSE_OPERATOR 941u
 #define TICK_US (50 * MS_US)

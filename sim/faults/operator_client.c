@@ -2,7 +2,7 @@
 
 #include <inttypes.h>
 
-#include "protocol/resp_reply.h"
+#include "base/protocol/resp_reply.h"
 #include "sim/clients/values.h"
 
 #define PURPOSE_ORDERS 940u

@@ -11,7 +11,7 @@
 #include "base/crc.h"
 #include "base/mem.h"
 #include "sim/machine/internal.h"
-#include "store/engine.h"
+#include "storage/store/engine.h"
 
 #define ROT_TRIES 8
 #define ROT_STORE_PER_MILLE 400

@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "cluster/identity/identity.h"
 #include "sim/machine/internal.h"
-#include "store/engine.h"
+#include "storage/store/engine.h"
 
 void sim_image_init(struct sim_image *image)
 {

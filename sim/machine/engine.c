@@ -3,14 +3,14 @@
  * process. The wrapper exposes every write and sync to disk faults, and randomly reports rows as
  * not cached.
  */
-#include "store/engine.h"
+#include "storage/store/engine.h"
 
 #include <stdio.h>
 
 #include "base/assert.h"
 #include "base/limits.h"
 #include "base/mem.h"
-#include "data/row.h"
+#include "model/data/row.h"
 #include "sim/machine/internal.h"
 
 #define CURRENT_TEXT "sim store\n"

@@ -6,9 +6,9 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/env/shares.h"
 #include "base/mem.h"
-#include "env/shares.h"
-#include "front/front.h"
+#include "ports/front/front.h"
 #include "sim/machine/internal.h"
 #include "sim/machine/io_threads.h"
 #include "sim/machine/small.h"

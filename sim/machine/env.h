@@ -6,10 +6,10 @@
 #ifndef SIM_MACHINE_ENV_H
 #define SIM_MACHINE_ENV_H
 
+#include "base/env/env.h"
+#include "base/env/timers.h"
 #include "base/list.h"
 #include "base/prng.h"
-#include "env/env.h"
-#include "env/timers.h"
 #include "node/node.h"
 #include "sim/machine/cpu.h"
 #include "sim/machine/file_names.h"

@@ -5,8 +5,8 @@
 #include "sim/machine/io_threads.h"
 
 #include "base/assert.h"
+#include "base/env/io_policy.h"
 #include "base/mem.h"
-#include "env/io_policy.h"
 #include "sim/machine/conn.h"
 
 struct sim_io_socket {

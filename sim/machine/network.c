@@ -6,9 +6,9 @@
 #include "base/assert.h"
 #include "base/limits.h"
 #include "base/mem.h"
+#include "security/tls/engine.h"
 #include "sim/machine/conn.h"
 #include "sim/machine/tls.h"
-#include "tls/engine.h"
 
 #define RECEIVE_BYTES_MAX (256u * MIB)
 #define CUT_BREAKS_PER_MILLE 300

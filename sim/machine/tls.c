@@ -4,9 +4,9 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "tls/engine.h"
-#include "tls/issue.h"
-#include "tls/seeded.h"
+#include "security/tls/engine.h"
+#include "security/tls/issue.h"
+#include "security/tls/seeded.h"
 
 #define PURPOSE_TLS 950u
 #define VALID_MS ((uint64_t)30u * 86400u * 1000u)

@@ -9,7 +9,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "peer/peers.h"
+#include "replication/peer/peers.h"
 
 #define KEY_FORMAT "key:%012u"
 #define VALUE_BYTES 128u

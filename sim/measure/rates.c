@@ -5,9 +5,9 @@
 #include <stdlib.h>
 
 #include "base/core_budget.h"
-#include "env/io_policy.h"
-#include "placement/planner.h"
-#include "placement/splits.h"
+#include "base/env/io_policy.h"
+#include "planning/placement/planner.h"
+#include "planning/placement/splits.h"
 #include "sim/machine/io_threads.h"
 #include "sim/measure/load.h"
 

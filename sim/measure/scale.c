@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
-#include "peer/peers.h"
+#include "replication/peer/peers.h"
 #include "sim/measure/testbed.h"
 
 #define FOUNDERS IDENTITY_INITIAL_MEMBERS_MAX

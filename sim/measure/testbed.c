@@ -7,10 +7,10 @@
 #include "base/assert.h"
 #include "base/level.h"
 #include "base/mem.h"
-#include "placement/moves.h"
-#include "protocol/jute.h"
-#include "protocol/resp_reply.h"
-#include "protocol/resp_writer.h"
+#include "base/protocol/jute.h"
+#include "base/protocol/resp_reply.h"
+#include "base/protocol/resp_writer.h"
+#include "planning/placement/moves.h"
 #include "sim/machine/io_threads.h"
 
 #define SPREAD_AFTER_MS 1000u

@@ -3,8 +3,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "format/cut_message.h"
-#include "format/txn_message.h"
+#include "model/format/cut_message.h"
+#include "model/format/txn_message.h"
 #include "sim/clients/connection.h"
 #include "sim/run_internal.h"
 

@@ -6,9 +6,9 @@
 #include "base/assert.h"
 #include "base/limits.h"
 #include "base/mem.h"
+#include "base/protocol/resp_reply.h"
 #include "cluster/internal.h"
-#include "data/slot.h"
-#include "protocol/resp_reply.h"
+#include "model/data/slot.h"
 #include "sim/clients/values.h"
 
 #define PURPOSE_FAILOVER 903u

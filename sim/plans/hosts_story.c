@@ -6,7 +6,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "placement/moves.h"
+#include "planning/placement/moves.h"
 #include "sim/run_internal.h"
 
 #define PURPOSE_PROBE 9700u

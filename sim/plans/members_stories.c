@@ -1,7 +1,7 @@
 #include "sim/plans/members_stories.h"
 
 #include "base/assert.h"
-#include "peer/peers.h"
+#include "replication/peer/peers.h"
 
 #define PURPOSE_SCENARIOS 943u
 #define TICK_US (20 * MS_US)

@@ -9,8 +9,8 @@
 
 #include "base/level.h"
 #include "base/mem.h"
-#include "placement/moves.h"
-#include "recovery/plan.h"
+#include "planning/placement/moves.h"
+#include "planning/recovery/plan.h"
 
 #define ORDER_FORMAT "DOUGONG RECOVER %s %s %u 0"
 

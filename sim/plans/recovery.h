@@ -2,7 +2,7 @@
 #ifndef SIM_PLANS_RECOVERY_H
 #define SIM_PLANS_RECOVERY_H
 
-#include "data/slot.h"
+#include "model/data/slot.h"
 #include "sim/clients/connection.h"
 #include "sim/run_internal.h"
 

@@ -8,7 +8,7 @@
  */
 #include "base/level.h"
 #include "cluster/identity/identity.h"
-#include "placement/moves.h"
+#include "planning/placement/moves.h"
 #include "sim/clients/connection.h"
 #include "sim/machine/disk_image.h"
 #include "sim/run_internal.h"

@@ -611,7 +611,8 @@
  * Limits the commands that are gathered in one log entry, unless a single one is larger. Further
  * commands go into the next entry.
  *
- * This much can be sent in one append message and logged in one piece (see src/consensus).
+ * This much can be sent in one append message and logged in one piece (see
+ * src/replication/consensus).
  */
 #define LIMIT_ENTRY_BYTES (256u * KIB)
 /*

@@ -3,18 +3,18 @@
 #define CLUSTER_CLUSTER_H
 
 #include "base/level.h"
-#include "clock/clock.h"
+#include "cluster/disk/disk.h"
 #include "cluster/identity/bootstrap.h"
 #include "cluster/reports/load_report.h"
 #include "cluster/reports/size_report.h"
 #include "cluster/reports/stalls.h"
 #include "cluster/reports/status_message.h"
-#include "disk/disk.h"
 #include "gateway/call/call.h"
 #include "gateway/session/server.h"
 #include "gateway/txn/txn.h"
-#include "peer/peer_frame.h"
-#include "placement/ranks.h"
+#include "planning/placement/ranks.h"
+#include "replication/clock/clock.h"
+#include "replication/peer/peer_frame.h"
 
 #define NODE_PATH_BYTES 400u
 #define NODE_HINT_BYTES (NODE_PATH_BYTES + 64u)

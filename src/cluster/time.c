@@ -1,7 +1,7 @@
 /* This file tells clock/clock.h who the members are, and carries its messages. */
 #include "base/assert.h"
 #include "cluster/internal.h"
-#include "placement/majorities.h"
+#include "planning/placement/majorities.h"
 
 /* Of the nodes of one host, the one with the lowest rank speaks for its clock. */
 static uint32_t rank_of(const struct cluster *c, uint32_t number)

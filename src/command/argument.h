@@ -2,8 +2,8 @@
 #ifndef COMMAND_ARGUMENT_H
 #define COMMAND_ARGUMENT_H
 
+#include "base/protocol/error_texts.h"
 #include "command/command.h"
-#include "protocol/error_texts.h"
 
 #define ERROR_NOT_AN_INTEGER "ERR value is not an integer or out of range"
 

@@ -3,12 +3,12 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "acl/throttle.h"
-#include "acl/users.h"
 #include "base/mem.h"
 #include "base/units.h"
 #include "command/admin/settings.h"
 #include "command/command.h"
+#include "security/acl/throttle.h"
+#include "security/acl/users.h"
 
 void client_init(struct client *c, uint64_t id, const char *peer, const char *local)
 {

@@ -7,7 +7,7 @@
 
 #include "base/bytes.h"
 #include "base/limits.h"
-#include "notify/tracking.h"
+#include "messaging/notify/tracking.h"
 
 #define CLIENT_ADDRESS_BYTES 64u
 

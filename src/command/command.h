@@ -6,14 +6,14 @@
 #ifndef COMMAND_COMMAND_H
 #define COMMAND_COMMAND_H
 
-#include "acl/rights.h"
 #include "base/bytes.h"
 #include "base/limits.h"
 #include "command/client.h"
 #include "command/columns.h"
 #include "command/id.h"
 #include "command/internal_traits.h"
-#include "keyspace/view.h"
+#include "model/keyspace/view.h"
+#include "security/acl/rights.h"
 
 enum command_flags {
     COMMAND_READ = 1u << 0,

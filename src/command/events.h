@@ -6,7 +6,7 @@
 #define COMMAND_EVENTS_H
 
 #include "command/command.h"
-#include "notify/changes.h"
+#include "messaging/notify/changes.h"
 
 #define EVENTS_ANNOUNCED_MAX 4u
 

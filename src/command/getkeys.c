@@ -1,8 +1,8 @@
 #include "command/getkeys.h"
 
+#include "base/protocol/resp_writer.h"
 #include "command/admin/port.h"
 #include "command/words.h"
-#include "protocol/resp_writer.h"
 
 bool getkeys_access(const char *access, struct bytes *out_first, struct bytes *out_rest)
 {

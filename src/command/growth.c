@@ -2,8 +2,8 @@
 
 #include <inttypes.h>
 
-#include "keyspace/budget.h"
-#include "protocol/resp_writer.h"
+#include "base/protocol/resp_writer.h"
+#include "model/keyspace/budget.h"
 
 /* A key's row has about this many bytes besides its name and value. */
 #define GROWTH_KEY_BYTES 50u

@@ -2,8 +2,8 @@
 #ifndef COMMAND_GROWTH_H
 #define COMMAND_GROWTH_H
 
+#include "base/env/shares.h"
 #include "command/command.h"
-#include "env/shares.h"
 
 /* Returns about how many bytes a command may add to the data, apart from what it copies. */
 uint64_t command_growth(const struct command *command, const struct bytes *args, size_t arg_count);

@@ -2,8 +2,8 @@
 
 #include <ctype.h>
 
+#include "base/protocol/resp_writer.h"
 #include "command/argument.h"
-#include "protocol/resp_writer.h"
 
 struct command_name help_title(const struct command *c)
 {

@@ -1,10 +1,10 @@
 #include "command/locks.h"
 
 #include "base/level.h"
+#include "base/protocol/resp_writer.h"
 #include "command/argument.h"
 #include "command/fence.h"
 #include "command/keys/scan.h"
-#include "protocol/resp_writer.h"
 
 #define LIST_COUNT_DEFAULT 100u
 

@@ -3,7 +3,7 @@
 #define COMMAND_LOCKS_H
 
 #include "command/command.h"
-#include "lock/request.h"
+#include "model/lock/request.h"
 
 #define LOCK_TTL_MS_DEFAULT 30000u
 

@@ -1,13 +1,14 @@
-/* SUBSCRIBE, PUBLISH, PUBSUB and their kind. They run on the gateway, with its src/pubsub. */
+/* SUBSCRIBE, PUBLISH, PUBSUB and their kind. They run on the gateway, with its
+ * src/messaging/pubsub. */
 #include "command/pubsub.h"
 
 #include "base/level.h"
+#include "base/protocol/resp_reply.h"
+#include "base/protocol/resp_writer.h"
 #include "command/admin/sentinel.h"
 #include "command/help.h"
-#include "data/topology.h"
-#include "protocol/resp_reply.h"
-#include "protocol/resp_writer.h"
-#include "pubsub/pins.h"
+#include "messaging/pubsub/pins.h"
+#include "model/data/topology.h"
 
 /* PUBSUB CHANNELS looks at all channels, so it may match for longer than a message. */
 #define LISTING_STEPS_MAX (4u * (uint64_t)LIMIT_MATCH_STEPS)

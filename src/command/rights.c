@@ -2,10 +2,10 @@
 
 #include <stdio.h>
 
-#include "acl/rights.h"
 #include "base/codec.h"
 #include "base/crc.h"
 #include "base/omap.h"
+#include "base/protocol/resp_writer.h"
 #include "command/admin/admin.h"
 #include "command/admin/client_audit.h"
 #include "command/admin/flush_rights.h"
@@ -13,7 +13,7 @@
 #include "command/pubsub.h"
 #include "command/types/sort_pattern.h"
 #include "command/words.h"
-#include "protocol/resp_writer.h"
+#include "security/acl/rights.h"
 
 /* No record of pub/sub begins with a zero. */
 #define RECORD_MARK 0u

@@ -2,8 +2,8 @@
 #ifndef COMMAND_RIGHTS_H
 #define COMMAND_RIGHTS_H
 
-#include "acl/acl.h"
 #include "command/command.h"
+#include "security/acl/acl.h"
 
 struct verdict {
     enum denial_reason reason;

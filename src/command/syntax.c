@@ -1,9 +1,9 @@
 #include "command/syntax.h"
 
 #include "base/assert.h"
+#include "base/protocol/resp_writer.h"
 #include "command/command.h"
 #include "command/getkeys.h"
-#include "protocol/resp_writer.h"
 
 #define DEPTH_MAX 8u
 #define NAME_BYTES 48u

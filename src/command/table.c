@@ -4,12 +4,12 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/protocol/error_texts.h"
+#include "base/protocol/resp_writer.h"
 #include "command/argument.h"
 #include "command/command.h"
 #include "command/help.h"
-#include "keyspace/budget.h"
-#include "protocol/error_texts.h"
-#include "protocol/resp_writer.h"
+#include "model/keyspace/budget.h"
 
 static const struct command *const families[] = {
 #define FAMILY(name) command_table_##name,

@@ -3,7 +3,7 @@
 #define COMMAND_USES_H
 
 #include "command/command.h"
-#include "evict/recency.h"
+#include "model/evict/recency.h"
 
 enum command_use {
     COMMAND_USES_KEYS,

@@ -3,8 +3,8 @@
 #define COMMAND_ZNODES_H
 
 #include "command/command.h"
-#include "format/zk_message.h"
-#include "znode/znode.h"
+#include "model/format/zk_message.h"
+#include "model/znode/znode.h"
 
 /* Nearly full disks still take a new session, or nobody could connect to delete something. */
 static inline const struct command *zk_carrier(const struct zk_order *order)

@@ -37,20 +37,15 @@ node_lib = static_library(
         'report/metrics.c',
         'report/readings.c',
         'report/series.c',
-        'sentinel/choice.c',
-        'sentinel/port.c',
-        'sentinel/port_commands.c',
-        'sentinel/replies.c',
-        'sentinel/sentinel.c',
         'zookeeper/contact.c',
         'zookeeper/ensemble.c',
         'zookeeper/members.c',
     ),
     include_directories: root_inc,
-    dependencies: [cluster_dep, disk_dep, doctor_dep, front_dep],
+    dependencies: [cluster_dep, disk_dep, doctor_dep, front_dep, sentinel_dep],
 )
 node_dep = declare_dependency(
     link_with: node_lib,
     include_directories: root_inc,
-    dependencies: [cluster_dep, disk_dep, doctor_dep, front_dep],
+    dependencies: [cluster_dep, disk_dep, doctor_dep, front_dep, sentinel_dep],
 )

@@ -3,18 +3,18 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
+#include "base/config/address.h"
+#include "base/env/shares.h"
 #include "base/mem.h"
-#include "config/address.h"
-#include "env/shares.h"
-#include "evict/recency.h"
+#include "base/version.h"
+#include "model/evict/recency.h"
 #include "node/node_internal.h"
 #include "node/report/doctor.h"
 #include "node/report/info.h"
 #include "node/report/readings.h"
-#include "node/sentinel/sentinel.h"
-#include "node/version.h"
 #include "node/zookeeper/ensemble.h"
-#include "tls/tls.h"
+#include "ports/sentinel/sentinel.h"
+#include "security/tls/tls.h"
 
 /* A turn writes to so many peers. That is enough for a majority of five voters (PEER-15). */
 #define TURN_PEER_WRITES 3u

@@ -1,6 +1,6 @@
 /*
  * A node wires identity, log, store, shards and the client server together over one env. The same
- * code runs as a process (src/main, on libuv) and in the simulator.
+ * code runs as a process (src/program/main, on libuv) and in the simulator.
  */
 #ifndef NODE_NODE_H
 #define NODE_NODE_H
@@ -8,13 +8,13 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/config/node_config.h"
+#include "base/env/env.h"
 #include "base/status.h"
 #include "cluster/identity/rebuild.h"
-#include "config/node_config.h"
-#include "doctor/health.h"
-#include "env/env.h"
-#include "evict/settings.h"
 #include "gateway/txn/combine/combine.h"
+#include "model/evict/settings.h"
+#include "planning/doctor/health.h"
 
 #define NODE_OS_BYTES 256u
 

@@ -4,7 +4,7 @@
  * split never races with a message for that (SPLIT-6).
  */
 #include "base/endian.h"
-#include "format/state_row.h"
+#include "model/format/state_row.h"
 #include "node/node_internal.h"
 #include "shard/upkeep/split.h"
 

@@ -1,10 +1,10 @@
-/* This file connects the census of src/evict to the node's shards and to its disk. */
+/* This file connects the census of src/model/evict to the node's shards and to its disk. */
 #include <inttypes.h>
 
-#include "evict/history_share.h"
+#include "model/evict/history_share.h"
 #include "node/node_internal.h"
-#include "placement/planner.h"
-#include "placement/redundancy.h"
+#include "planning/placement/planner.h"
+#include "planning/placement/redundancy.h"
 #include "shard/evict/eviction.h"
 #include "shard/history/history.h"
 

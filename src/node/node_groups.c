@@ -3,11 +3,11 @@
 
 #include "base/assert.h"
 #include "base/endian.h"
+#include "base/env/shares.h"
 #include "base/mem.h"
-#include "env/shares.h"
 #include "node/node_internal.h"
-#include "placement/moves.h"
-#include "placement/space.h"
+#include "planning/placement/moves.h"
+#include "planning/placement/space.h"
 
 /* ---- creating -------------------------------------------------------------------------------- */
 

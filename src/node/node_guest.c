@@ -4,11 +4,11 @@
  */
 #include <ctype.h>
 
-#include "doctor/diagnosis.h"
+#include "base/protocol/error_texts.h"
+#include "base/protocol/resp_writer.h"
 #include "node/node_internal.h"
 #include "node/readiness.h"
-#include "protocol/error_texts.h"
-#include "protocol/resp_writer.h"
+#include "planning/doctor/diagnosis.h"
 
 /* Most guests have joined by then, so whoever waits for their port finds a node that serves. */
 #define CLOSED_MS 1000u

@@ -2,34 +2,34 @@
 #ifndef NODE_NODE_INTERNAL_H
 #define NODE_NODE_INTERNAL_H
 
+#include "base/env/shares.h"
 #include "base/level.h"
+#include "base/metrics/rates.h"
+#include "base/metrics/recent_events.h"
 #include "base/stat.h"
 #include "cluster/cluster.h"
+#include "cluster/disk/disk.h"
 #include "command/admin/admin.h"
-#include "consensus/read_index.h"
-#include "consensus/read_rounds.h"
-#include "disk/disk.h"
-#include "env/shares.h"
-#include "evict/census_channel.h"
-#include "evict/disk_limit.h"
-#include "format/loading.h"
-#include "front/front.h"
 #include "gateway/changes/change_feed.h"
 #include "gateway/router/router.h"
 #include "gateway/txn/combine/combine.h"
-#include "keyspace/loans.h"
-#include "log/log.h"
-#include "metrics/rates.h"
-#include "metrics/recent_events.h"
+#include "model/evict/census_channel.h"
+#include "model/evict/disk_limit.h"
+#include "model/format/loading.h"
+#include "model/keyspace/loans.h"
 #include "node/node.h"
-#include "peer/channel.h"
-#include "peer/peer_frame.h"
-#include "peer/peers.h"
-#include "placement/map.h"
+#include "planning/placement/map.h"
+#include "ports/front/front.h"
+#include "replication/consensus/read_index.h"
+#include "replication/consensus/read_rounds.h"
+#include "replication/peer/channel.h"
+#include "replication/peer/peer_frame.h"
+#include "replication/peer/peers.h"
 #include "shard/shard.h"
-#include "snapshot/cuts.h"
-#include "snapshot/snapshots.h"
-#include "store/store.h"
+#include "shard/snapshot/cuts.h"
+#include "shard/snapshot/snapshots.h"
+#include "storage/log/log.h"
+#include "storage/store/store.h"
 
 #define NODE_ELECTION_TIMEOUT_MS_DEFAULT 300u
 /* The replicas here share this time budget for finding expired keys, ten times a second. */
@@ -331,7 +331,7 @@ void node_key_changed(void *owner,
                       uint8_t database,
                       const struct bytes *key,
                       enum object_type type);
-/* Tells src/wait which groups this node leads, and has it send its records. */
+/* Tells src/messaging/wait which groups this node leads, and has it send its records. */
 void node_waits_flush(struct node *node);
 
 /* node_recency.c */

@@ -1,8 +1,8 @@
 /* This file carries maxmemory and its policy between the node's options, its copy and its groups.
  */
 #include "base/level.h"
-#include "evict/census.h"
-#include "evict/recency.h"
+#include "model/evict/census.h"
+#include "model/evict/recency.h"
 #include "node/node_internal.h"
 #include "shard/evict/eviction.h"
 

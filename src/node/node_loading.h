@@ -2,8 +2,8 @@
 #ifndef NODE_NODE_LOADING_H
 #define NODE_NODE_LOADING_H
 
-#include "data/slot.h"
-#include "format/loading.h"
+#include "model/data/slot.h"
+#include "model/format/loading.h"
 
 struct node;
 

@@ -1,5 +1,5 @@
 /* This file keeps all groups of a small node together within their shares of memory (MEM-1). */
-#include "env/shares.h"
+#include "base/env/shares.h"
 #include "node/node_internal.h"
 
 bool node_has_memory_for_entries(const void *owner)

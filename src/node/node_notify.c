@@ -1,7 +1,7 @@
-/* This file connects src/notify to the node's replicas. */
+/* This file connects src/messaging/notify to the node's replicas. */
 #include "base/endian.h"
+#include "messaging/notify/znodes.h"
 #include "node/node_internal.h"
-#include "notify/znodes.h"
 
 _Static_assert(NOTIFY_SOURCES == 1 + MAP_REPLICAS_MAX, "the leader, and then each replica");
 

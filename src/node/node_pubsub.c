@@ -1,4 +1,4 @@
-/* This file connects src/pubsub to the node. */
+/* This file connects src/messaging/pubsub to the node. */
 #include "base/endian.h"
 #include "node/node_internal.h"
 

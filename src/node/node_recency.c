@@ -1,5 +1,5 @@
 /* This file tells evict/recency.h which nodes need to know of a key's uses. */
-#include "evict/recency.h"
+#include "model/evict/recency.h"
 #include "node/node_internal.h"
 
 /* Learners are among them, because they answer OBJECT and may soon lead. */

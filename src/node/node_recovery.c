@@ -1,8 +1,9 @@
-/* This file obeys the orders of a recovery, and reports on this node (src/recovery/README.md). */
+/* This file obeys the orders of a recovery, and reports on this node
+ * (src/planning/recovery/README.md). */
 #include <inttypes.h>
 
 #include "node/node_internal.h"
-#include "recovery/message.h"
+#include "planning/recovery/message.h"
 #include "shard/upkeep/recovery.h"
 #include "shard/upkeep/split.h"
 

@@ -3,9 +3,9 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "consensus/replica_rescue.h"
-#include "log/log_cipher.h"
 #include "node/node_internal.h"
+#include "replication/consensus/replica_rescue.h"
+#include "storage/log/log_cipher.h"
 
 static enum status load_identity(struct node *node, struct error *error)
 {

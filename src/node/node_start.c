@@ -4,8 +4,8 @@
 
 #include "base/assert.h"
 #include "base/endian.h"
-#include "data/row.h"
-#include "env/shares.h"
+#include "base/env/shares.h"
+#include "model/data/row.h"
 #include "node/node_internal.h"
 
 /* ---- the directory --------------------------------------------------------------------------- */

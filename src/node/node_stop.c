@@ -17,10 +17,10 @@
  */
 #include <inttypes.h>
 
-#include "evict/recency.h"
+#include "model/evict/recency.h"
 #include "node/node_internal.h"
-#include "node/sentinel/sentinel.h"
 #include "node/zookeeper/ensemble.h"
+#include "ports/sentinel/sentinel.h"
 
 /* ---- closing --------------------------------------------------------------------------------- */
 

@@ -1,8 +1,8 @@
 /* This file gives the node its TLS, and lets CONFIG SET change the settings. */
-#include "audit/log.h"
 #include "gateway/session/failures.h"
 #include "node/node_internal.h"
-#include "tls/tls.h"
+#include "security/audit/log.h"
+#include "security/tls/tls.h"
 
 static void on_changed(void *owner, const struct error *error)
 {

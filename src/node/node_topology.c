@@ -2,7 +2,7 @@
 #include "base/codec.h"
 #include "base/level.h"
 #include "base/mem.h"
-#include "data/topology.h"
+#include "model/data/topology.h"
 #include "node/node_internal.h"
 #include "node/readiness.h"
 

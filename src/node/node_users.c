@@ -3,10 +3,10 @@
  * nobody before it has read them (ACL-3). DIR/users.last has the users that it last read, by which
  * it lets operators look at it if it starts during an outage (ACL-11).
  */
+#include "base/config/tls_settings.h"
 #include "base/crc.h"
 #include "base/endian.h"
 #include "base/level.h"
-#include "config/tls_settings.h"
 #include "node/node_internal.h"
 
 #define USERS_FILE "users"

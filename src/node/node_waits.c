@@ -1,8 +1,8 @@
-/* This file connects src/wait to the node's shards. */
+/* This file connects src/messaging/wait to the node's shards. */
 #include "base/endian.h"
 #include "command/types/awaited.h"
-#include "format/loading.h"
-#include "keyspace/type.h"
+#include "model/format/loading.h"
+#include "model/keyspace/type.h"
 #include "node/node_internal.h"
 
 /* The name of a claim has its group, so the locker moves those waiters itself. */

@@ -1,6 +1,6 @@
 #include "node/readiness.h"
 
-#include "format/loading.h"
+#include "model/format/loading.h"
 #include "node/node_internal.h"
 
 /*

@@ -6,7 +6,7 @@
 #include "base/codec.h"
 #include "base/mem.h"
 #include "base/prng.h"
-#include "format/script_message.h"
+#include "model/format/script_message.h"
 
 /* Most replies are as short as "+OK" or ":1", so they are stored without an allocation. */
 #define REPLY_INLINE_BYTES 16u

@@ -14,7 +14,7 @@
 #define SHARD_CLIENT_SESSIONS_H
 
 #include "base/bytes.h"
-#include "format/entry.h"
+#include "model/format/entry.h"
 
 /* In each group, a gateway's newest sequence is less than this far above its acked watermark. */
 #define CLIENT_SESSION_WINDOW 65536u

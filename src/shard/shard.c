@@ -2,10 +2,10 @@
 
 #include "base/assert.h"
 #include "base/level.h"
-#include "protocol/resp_writer.h"
+#include "base/protocol/resp_writer.h"
+#include "shard/snapshot/snapshots.h"
 #include "shard/standby/standby.h"
 #include "shard/txn/internal.h"
-#include "snapshot/snapshots.h"
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
 

@@ -11,16 +11,16 @@
 #ifndef SHARD_SHARD_H
 #define SHARD_SHARD_H
 
+#include "base/env/env.h"
 #include "base/stat.h"
 #include "command/command.h"
-#include "consensus/replica.h"
-#include "env/env.h"
-#include "format/entry.h"
-#include "format/txn_record.h"
-#include "format/zk_message.h"
-#include "keyspace/view_local.h"
-#include "lock/table.h"
-#include "notify/changes.h"
+#include "messaging/notify/changes.h"
+#include "model/format/entry.h"
+#include "model/format/txn_record.h"
+#include "model/format/zk_message.h"
+#include "model/keyspace/view_local.h"
+#include "model/lock/table.h"
+#include "replication/consensus/replica.h"
 #include "shard/client_sessions.h"
 
 enum shard_verdict {

@@ -6,8 +6,8 @@
 #include "base/endian.h"
 #include "base/mem.h"
 #include "command/keys/scan.h"
-#include "format/script_message.h"
-#include "keyspace/effects.h"
+#include "model/format/script_message.h"
+#include "model/keyspace/effects.h"
 #include "shard/txn/internal.h"
 #include "shard/upkeep/recovery.h"
 

@@ -4,11 +4,11 @@
  */
 #include "base/assert.h"
 #include "base/level.h"
-#include "format/state_row.h"
-#include "keyspace/bands.h"
-#include "keyspace/history.h"
+#include "model/format/state_row.h"
+#include "model/keyspace/bands.h"
+#include "model/keyspace/history.h"
+#include "shard/snapshot/snapshots.h"
 #include "shard/txn/internal.h"
-#include "snapshot/snapshots.h"
 
 /* Head rows are read in pieces of this size. */
 #define HEAD_BYTES (1u * MIB)

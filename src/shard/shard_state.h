@@ -2,10 +2,10 @@
 #ifndef SHARD_SHARD_STATE_H
 #define SHARD_SHARD_STATE_H
 
-#include "evict/settings.h"
-#include "format/loading.h"
-#include "format/state_row.h"
-#include "keyspace/loans.h"
+#include "model/evict/settings.h"
+#include "model/format/loading.h"
+#include "model/format/state_row.h"
+#include "model/keyspace/loans.h"
 #include "shard/shard.h"
 #include "shard/txn/participant.h"
 

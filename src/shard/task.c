@@ -1,7 +1,7 @@
 #include "shard/task.h"
 
+#include "base/env/shares.h"
 #include "base/mem.h"
-#include "env/shares.h"
 
 /* A task may do so much without waiting for memory. */
 #define MODEST_WORK (256u * KIB)

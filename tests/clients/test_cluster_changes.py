@@ -218,7 +218,7 @@ def check_changes(groups: int, password: str | None = None, options: Sequence[st
     print("  %d writes, %d scans, %d messages" % tuple(sum(counts[job].values()) for job in JOBS))
 
 
-@long("src/data/topology", "src/node/node_topology.c", "tests/clients/cluster_user")
+@long("src/model/data/topology", "src/node/node_topology.c", "tests/clients/cluster_user")
 def test_one_group() -> None:
     check_changes(1)
 

@@ -107,7 +107,7 @@ def forwarded_share(cluster: Masters) -> float:
     return (forwarded() - before) / done
 
 
-@long("src/data/topology.c", "src/node/node_topology.c", "src/gateway/session/cluster_mode.c")
+@long("src/model/data/topology.c", "src/node/node_topology.c", "src/gateway/session/cluster_mode.c")
 def test_three_nodes_grow_to_nine() -> None:
     quick = "--split-after 1s --spread-after 2s --request-timeout 30s --election-timeout 1s"
     cluster = Masters(3, more=quick.split()).start()

@@ -28,12 +28,12 @@ def test_with_a_password_and_tls() -> None:
     check_failovers(Site(4, PASSWORD, has_tls=True).start(), USUAL, survivors=sample_or_all(2, 0))
 
 
-@long("src/node/sentinel/", "src/cluster/reports/serving.c", "docs/build/connecting.md")
+@long("src/ports/sentinel/", "src/cluster/reports/serving.c", "docs/build/connecting.md")
 def test_sixteen_groups_without_a_password() -> None:
     check_failovers(Site(16).start(), USUAL)
 
 
-@long("src/node/sentinel/", "tests/clients/failover_writer")
+@long("src/ports/sentinel/", "tests/clients/failover_writer")
 def test_one_group_with_more_clients() -> None:
     programs = {
         PYTHON: [*USUAL[PYTHON], "redis-py/django", "redis-py/celery"],

@@ -135,7 +135,7 @@ def test_killed_twice_under_load() -> None:
     check_killed_twice(empty_cluster(), "--repl-diskless-sync", "no")
 
 
-@long("src/migrate/", "src/verbs/net/replication.c")
+@long("src/program/migrate/", "src/program/verbs/net/replication.c")
 def test_killed_twice_with_16_groups_and_a_lost_node() -> None:
     check_killed_twice(empty_cluster(3, 16))
 
@@ -246,7 +246,7 @@ def test_the_copy_outlives_a_source_that_restarts_empty() -> None:
     check_outlives(empty_cluster(1, 16), restarts=True)
 
 
-@long("src/migrate/")
+@long("src/program/migrate/")
 def test_a_source_that_restarts_without_its_user() -> None:
     source, cluster = redis().start(), empty_cluster()
     call(source, "ACL", "SETUSER", "mover", "on", ">secret", "~*", "&*", "+@all")
@@ -259,7 +259,7 @@ def test_a_source_that_restarts_without_its_user() -> None:
     check_eq(cluster.nodes[0].client().call("SET", "k", 1), "OK", "a write to the copy")
 
 
-@long("src/migrate/")
+@long("src/program/migrate/")
 def test_a_source_that_restarts_from_an_old_dump() -> None:
     source, cluster = redis().start(), empty_cluster()
     follower = follow(cluster, source).says(CURRENT)
@@ -278,7 +278,7 @@ def test_a_source_that_restarts_from_an_old_dump() -> None:
     check_copy(cluster, source)
 
 
-@long("src/migrate/")
+@long("src/program/migrate/")
 def test_a_source_that_has_been_the_replica_of_an_empty_server() -> None:
     source, empty, cluster = redis().start(), redis().start(), empty_cluster()
     call(source, "SET", "k", 1)
@@ -294,7 +294,7 @@ def test_a_source_that_has_been_the_replica_of_an_empty_server() -> None:
     check_same(contents(cluster.nodes[0]), wanted)
 
 
-@long("src/migrate/", "src/verbs/net/replication.c")
+@long("src/program/migrate/", "src/program/verbs/net/replication.c")
 def test_results_come_from_whole_dumps_without_the_right_to_keys() -> None:
     source, cluster = redis().start(), empty_cluster()
     call(source, "ACL", "SETUSER", "mover", "on", ">sesame", *RIGHTS.split())
@@ -309,17 +309,17 @@ def test_results_come_from_whole_dumps_without_the_right_to_keys() -> None:
     check_copy(cluster, source)
 
 
-@long("src/migrate/")
+@long("src/program/migrate/")
 def test_the_writes_of_redis_8() -> None:
     check_all_writes("redis8", 1)
 
 
-@long("src/migrate/")
+@long("src/program/migrate/")
 def test_the_writes_of_valkey() -> None:
     check_all_writes("valkey9", 1)
 
 
-@long("src/migrate/", "src/verbs/net/replication.c")
+@long("src/program/migrate/", "src/program/verbs/net/replication.c")
 def test_a_late_persist_obstacles_and_a_new_full_sync() -> None:
     source, cluster = redis("--databases", 17).start(), empty_cluster()
     call(source, "SET", "stale", 1)
@@ -338,7 +338,9 @@ def test_a_late_persist_obstacles_and_a_new_full_sync() -> None:
     check_eq(call(cluster.nodes[0], "KEYS", "*"), wanted, "keys")
 
 
-@long("src/migrate/", "src/verbs/net/replication.c", "src/verbs/net/remote.c")
+@long(
+    "src/program/migrate/", "src/program/verbs/net/replication.c", "src/program/verbs/net/remote.c"
+)
 def test_tls_and_a_user() -> None:
     port, cluster = free_port(), empty_cluster()
     source = redis("--tls-port", port, *node_files(), "--requirepass", "other")
@@ -391,17 +393,17 @@ def check_redis_cluster(loses_one: bool) -> None:
     check_same(contents(cluster.nodes[0]), wanted)
 
 
-@long("src/migrate/")
+@long("src/program/migrate/")
 def test_a_redis_cluster() -> None:
     check_redis_cluster(loses_one=False)
 
 
-@long("src/migrate/")
+@long("src/program/migrate/")
 def test_a_redis_cluster_that_loses_a_master() -> None:
     check_redis_cluster(loses_one=True)
 
 
-@long("src/migrate/")
+@long("src/program/migrate/")
 def test_a_master_is_lost_amid_its_flush_and_another_needs_a_full_sync() -> None:
     (living, lost), cluster = two_masters(), empty_cluster()
     call(lost, "FUNCTION", "LOAD", library("one"))
@@ -418,7 +420,7 @@ def test_a_master_is_lost_amid_its_flush_and_another_needs_a_full_sync() -> None
     check_eq([call(node, "GET", "b"), call(node, "FCALL", "one", 0)], [b"last", 7], "the copy")
 
 
-@long("src/migrate/", "src/verbs/net/replication.c")
+@long("src/program/migrate/", "src/program/verbs/net/replication.c")
 def test_masters_that_restart_on_empty_volumes() -> None:
     """They return as strangers, so their Cluster lists their slots without an address."""
     masters = [redis("--cluster-enabled", "yes").start() for _ in range(3)]
@@ -442,7 +444,7 @@ def test_masters_that_restart_on_empty_volumes() -> None:
     check_same(contents(cluster.nodes[0]), wanted)
 
 
-@long("src/migrate/")
+@long("src/program/migrate/")
 def test_a_slot_that_is_half_way_to_a_new_master() -> None:
     """A master without slots is not followed, and the old one only reports a DEL."""
     old, new = (redis("--cluster-enabled", "yes").start() for _ in range(2))

@@ -46,12 +46,12 @@ def test_redis_7_in_and_out() -> None:
     round_trip("", 16)
 
 
-@long("src/migrate/", "src/command/rdb/")
+@long("src/program/migrate/", "src/command/rdb/")
 def test_redis_8_in_and_out() -> None:
     round_trip("redis8", 1)
 
 
-@long("src/migrate/", "src/command/rdb/")
+@long("src/program/migrate/", "src/command/rdb/")
 def test_valkey_in_and_out() -> None:
     round_trip("valkey9", 1, "--field-expiry", "valkey")
 
@@ -79,7 +79,7 @@ def test_nothing_is_lost_or_overwritten_in_silence() -> None:
     Import(cluster, *dumps, "--skip").ends("keys: 3")
 
 
-@long("src/migrate/")
+@long("src/program/migrate/")
 def test_types_of_redis_8_can_be_skipped() -> None:
     source, cluster = redis(name="redis8").start(), empty_cluster()
     with source.client() as client:
@@ -98,7 +98,7 @@ def await_input(cluster: Cluster, running: Import, size: int) -> None:
     wait_until(lambda: has_come() or not running.is_running(), SECONDS, "a part of the list")
 
 
-@long("src/migrate/", "src/client/", "src/verbs/net/link.c")
+@long("src/program/migrate/", "src/program/client/", "src/program/verbs/net/link.c")
 def test_a_kill_and_the_loss_of_a_node() -> None:
     source, cluster = redis().start(), empty_cluster(3, 16)
     call(source, "RPUSH", "list", *(f"{i:02000}" for i in range(8000)))

@@ -64,7 +64,7 @@ def run_class(cases: type) -> tuple[int, str]:
     return result.testsRun, "" if has_passed else report.getvalue()
 
 
-@long("src/znode/", "src/front/zookeeper/", "src/gateway/watches/")
+@long("src/model/znode/", "src/ports/front/zookeeper/", "src/ports/watches/")
 def test_kazoo() -> None:
     addresses = Ensemble(groups=16).hosts.split(",")
     servers = [SimpleNamespace(address=address, running=True) for address in addresses]

@@ -124,13 +124,15 @@ class Story:
             check_eq(int(resized[-1].call("GET", load.key)), load.rounds, load.key)
 
 
-@long("src/main/", "src/placement/", "adapters/uv/uv_shared")
+@long("src/program/main/", "src/planning/placement/", "adapters/uv/uv_shared")
 def test_one_server_under_load() -> None:
     story = Story()
     story.tell(story.servers[-1:])
 
 
-@long("src/main/", "src/placement/", "adapters/uv/uv_shared", "tests/clients/queue_")
+@long(
+    "src/program/main/", "src/planning/placement/", "adapters/uv/uv_shared", "tests/clients/queue_"
+)
 def test_all_servers_with_applications() -> None:
     if not REDIS_PY.is_dir():
         raise lib.Skipped("tools/setup gets redis-py 7 only through micromamba")

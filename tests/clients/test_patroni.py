@@ -97,7 +97,7 @@ class Patroni(Server):
         wait_until(has_it, SECONDS, f"{self.name} answers {wanted} to {text}")
 
 
-@long("src/front/zookeeper/", "src/shard/znodes/")
+@long("src/ports/front/zookeeper/", "src/shard/znodes/")
 def test_one_primary_while_nodes_die_and_another_when_it_dies() -> None:
     ensemble = Ensemble(groups=16)
     tree = KazooClient(ensemble.hosts, 40, command_retry={"max_tries": -1, "max_delay": 1})

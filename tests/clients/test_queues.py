@@ -117,7 +117,7 @@ def test_bee_queue(cluster) -> None:
     check_queue(cluster, "bq:jobs:waiting", program, program)
 
 
-@long("src/command/stream/", "src/wait/", "src/gateway/txn/", "tests/clients/queue_")
+@long("src/command/stream/", "src/messaging/wait/", "src/gateway/txn/", "tests/clients/queue_")
 def test_bullmq(cluster) -> None:
     leader = leader_of(cluster, "bull:jobs:events")
     nodes = [node for node in cluster.nodes if node is not leader] or [leader]
@@ -129,7 +129,7 @@ def test_bullmq(cluster) -> None:
         check_eq(process.wait(), 0, "the exit status")
 
 
-@long("src/command/stream/", "src/wait/", "src/shard/script/", "tests/clients/queue_")
+@long("src/command/stream/", "src/messaging/wait/", "src/shard/script/", "tests/clients/queue_")
 def test_in_one_group_with_a_password(_) -> None:
     for test in (test_bullmq, test_rq):
         cluster = Cluster(NODES, 1, [*OPTIONS, "--requirepass", PASSWORD])

@@ -18,7 +18,7 @@ from redis import Redis  # noqa: E402
 from redis.cache import CacheConfig  # noqa: E402
 
 
-@long("src/notify/")
+@long("src/messaging/notify/")
 def test_client_side_cache(cluster) -> None:
     cached = Redis("127.0.0.1", cluster.nodes[0].port, protocol=3, cache_config=CacheConfig())
     writer = Redis("127.0.0.1", cluster.nodes[-1].port)

@@ -211,7 +211,7 @@ def test_one_group_with_a_password() -> None:
     check_rolling_restart(1, "secret")
 
 
-@long("src/node/", "src/consensus/")
+@long("src/node/", "src/replication/consensus/")
 def test_sixteen_groups() -> None:
     check_rolling_restart(16, "")
 

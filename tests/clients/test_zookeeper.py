@@ -95,12 +95,12 @@ def test_c_and_node_outlast_a_restart() -> None:
     drive(Ensemble(count=1), c_program(), NODE)
 
 
-@long("src/front/zookeeper/", "src/gateway/watches/", "tests/clients/zookeeper")
+@long("src/ports/front/zookeeper/", "src/ports/watches/", "tests/clients/zookeeper")
 def test_c_node_and_curator_log_in_and_outlast_each_node() -> None:
     drive(Ensemble(groups=16, password="sesame"), c_program(), NODE, CURATOR)
 
 
-@long("src/znode/")
+@long("src/model/znode/")
 def test_zkcli() -> None:
     said = subprocess.run(
         ["/usr/share/zookeeper/bin/zkCli.sh", "-server", Ensemble(count=1).hosts],

@@ -19,7 +19,12 @@ from test_zookeeper import CLASS_PATH, JAVA_OPTIONS, PROGRAMS
 from zk_sasl import PASSWORDS, connect, log_in, token
 
 WATCHDOG_SECONDS = 600
-SOURCES = ["src/acl/digest_md5.c", "src/front/zookeeper/sasl.c", "src/tls/subject.c", "src/znode/"]
+SOURCES = [
+    "src/security/acl/digest_md5.c",
+    "src/ports/front/zookeeper/sasl.c",
+    "src/security/tls/subject.c",
+    "src/model/znode/",
+]
 # ZooKeeper 3.8.0 would admit an unknown name with the password of the user before it.
 LOGINS = [*PASSWORDS.items(), ("ann", "wrong"), ("nobody", "none")]
 SUBJECTS = [

@@ -7,8 +7,8 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/protocol/resp_writer.h"
 #include "command/command.h"
-#include "protocol/resp_writer.h"
 
 #define LINE_BYTES (64u * KIB)
 #define WORDS_MAX 1024u

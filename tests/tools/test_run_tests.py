@@ -116,7 +116,7 @@ def test_a_file_finds_its_tests():
     check_eq(chosen("src/base/bytes.h")[0], "unit test_base_bytes", "a header")
     check_eq(chosen("tests/process/disks/test_disk.py"), ["process test_disk.py"], "a test")
     check("process test_manual.py" in chosen("docs/start/tutorial.md"), "a page that is typed")
-    kinds = {name.split()[0] for name in chosen("src/pubsub/pubsub.c")}
+    kinds = {name.split()[0] for name in chosen("src/messaging/pubsub/pubsub.c")}
     check(kinds >= {"unit", "sim", "mutant"}, f"a source file: {kinds}")
 
 

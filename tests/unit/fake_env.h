@@ -6,9 +6,9 @@
 #ifndef UNIT_FAKE_ENV_H
 #define UNIT_FAKE_ENV_H
 
+#include "base/env/env.h"
+#include "base/env/timers.h"
 #include "base/prng.h"
-#include "env/env.h"
-#include "env/timers.h"
 #include "fake_net.h"
 
 #define FAKE_PATH_BYTES 256u

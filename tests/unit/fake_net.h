@@ -6,7 +6,7 @@
 #ifndef UNIT_FAKE_NET_H
 #define UNIT_FAKE_NET_H
 
-#include "env/env.h"
+#include "base/env/env.h"
 
 struct fake_env;
 

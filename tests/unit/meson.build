@@ -1,5 +1,6 @@
-# tests/unit/<room>/test_<file>.c becomes the program test_<room>_<file>; it links its room and
-# those below. Run one by hand: build/check/tests/unit/test_base_bytes [part of a test's name].
+# The folders mirror src. A room's test_<file>.c becomes the program test_<room>_<file>, which links
+# that room and those below.
+# Run one by hand: build/check/tests/unit/test_base_bytes [part of a test's name].
 unit_tests = {
     'ring': ['errors', 'ketama', 'schemes', 'score'],
     'base': [
@@ -18,13 +19,13 @@ unit_tests = {
         'status',
         'yield',
     ],
-    'env': ['timers'],
-    'audit': ['log'],
+    'base/env': ['timers'],
+    'security/audit': ['log'],
     'adapters': ['uv_connect', 'uv_env', 'uv_io', 'uv_lookup', 'uv_net', 'uv_yield'],
-    'config': ['amount', 'options', 'options_access', 'options_backup', 'options_ports', 'parser'],
-    'protocol': ['resp_parser', 'resp_reply', 'resp_writer'],
-    'acl': ['denials', 'digest_md5', 'hasher', 'rights', 'rules', 'throttle', 'users'],
-    'store': [
+    'base/config': ['amount', 'options', 'options_access', 'options_backup', 'options_ports', 'parser'],
+    'base/protocol': ['resp_parser', 'resp_reply', 'resp_writer'],
+    'security/acl': ['denials', 'digest_md5', 'hasher', 'rights', 'rules', 'throttle', 'users'],
+    'storage/store': [
         'damaged_tables',
         'engine',
         'engine_rocks',
@@ -38,9 +39,9 @@ unit_tests = {
         'store_sync',
         'store_walks',
     ],
-    'tls': ['conn', 'crl', 'handshake', 'tls'],
-    'cipher': ['data_key'],
-    'consensus': [
+    'security/tls': ['conn', 'crl', 'handshake', 'tls'],
+    'security/cipher': ['data_key'],
+    'replication/consensus': [
         'engine',
         'engine_guards',
         'engine_joint',
@@ -66,7 +67,7 @@ unit_tests = {
         'replica_state',
         'read_rounds',
     ],
-    'log': [
+    'storage/log': [
         'log',
         'log_cipher',
         'log_files',
@@ -76,7 +77,7 @@ unit_tests = {
         'log_recycling',
         'log_segments',
     ],
-    'peer': [
+    'replication/peer': [
         'channel',
         'peer_flow',
         'peer_frame',
@@ -86,7 +87,7 @@ unit_tests = {
         'peers',
         'peers_large',
     ],
-    'placement': [
+    'planning/placement': [
         'distance',
         'histories',
         'leaders',
@@ -100,14 +101,14 @@ unit_tests = {
         'splits',
         'zones',
     ],
-    'data': ['group_set', 'row', 'slot', 'slot_table', 'topology', 'traffic'],
-    'lock': ['leases', 'limits', 'notice', 'request', 'rows', 'split', 'table', 'table_random'],
-    'pubsub': ['work_queue', 'crowds', 'links', 'pubsub', 'pubsub_random'],
-    'clock': ['clock'],
-    'wait': ['waits'],
-    'evict': ['census', 'census_channel', 'disk_limit', 'recency', 'settings', 'use_table', 'victims'],
-    'notify': ['feeds', 'merge', 'splits', 'trackers'],
-    'sandbox': [
+    'model/data': ['group_set', 'row', 'slot', 'slot_table', 'topology', 'traffic'],
+    'model/lock': ['leases', 'limits', 'notice', 'request', 'rows', 'split', 'table', 'table_random'],
+    'messaging/pubsub': ['work_queue', 'crowds', 'links', 'pubsub', 'pubsub_random'],
+    'replication/clock': ['clock'],
+    'messaging/wait': ['waits'],
+    'model/evict': ['census', 'census_channel', 'disk_limit', 'recency', 'settings', 'use_table', 'victims'],
+    'messaging/notify': ['feeds', 'merge', 'splits', 'trackers'],
+    'command/sandbox': [
         'bounds',
         'functions',
         'lib_bit',
@@ -121,8 +122,8 @@ unit_tests = {
         'values',
         'vm',
     ],
-    'keyspace': ['deletions', 'effects', 'finding', 'page_formats', 'pages', 'string', 'tree', 'type'],
-    'znode': ['acl', 'limits', 'path', 'subtree', 'znode'],
+    'model/keyspace': ['deletions', 'effects', 'finding', 'page_formats', 'pages', 'string', 'tree', 'type'],
+    'model/znode': ['acl', 'limits', 'path', 'subtree', 'znode'],
     'command': [
         'bitfield',
         'bitmap',
@@ -213,7 +214,7 @@ unit_tests = {
         'shard_znodes',
         'view_local',
     ],
-    'router': [
+    'gateway/router': [
         'barrier',
         'batch',
         'by_key',
@@ -238,7 +239,7 @@ unit_tests = {
         'pipeline',
         'whole',
     ],
-    'txn': [
+    'gateway/txn': [
         'absence',
         'combine',
         'drop',
@@ -258,17 +259,17 @@ unit_tests = {
         'transfer',
         'window',
     ],
-    'locker': ['acquisition', 'acquisition_random', 'gathering', 'splits'],
-    'catalog': ['catalog', 'downloads', 'libraries', 'nodes', 'texts', 'users'],
-    'doctor': ['diagnosis'],
-    'recovery': ['message', 'plan'],
-    'rescue': ['choice', 'ledger', 'order', 'verdict'],
+    'gateway/locker': ['acquisition', 'acquisition_random', 'gathering', 'splits'],
+    'gateway/catalog': ['catalog', 'downloads', 'libraries', 'nodes', 'texts', 'users'],
+    'planning/doctor': ['diagnosis'],
+    'planning/recovery': ['message', 'plan'],
+    'program/rescue': ['choice', 'ledger', 'order', 'verdict'],
     'node': ['map_exchange', 'priority', 'rebuild', 'zookeeper'],
-    'client': ['errors', 'retry', 'window'],
-    'backup': ['chain', 'delta', 'flatten', 'reader', 'timeline', 'timestamp'],
-    'migrate': ['export', 'import', 'rdb_file'],
-    'verbs': ['key_file', 'show'],
-    'main': ['cores', 'large_blocks'],
+    'program/client': ['errors', 'retry', 'window'],
+    'program/backup': ['chain', 'delta', 'flatten', 'reader', 'timeline', 'timestamp'],
+    'program/migrate': ['export', 'import', 'rdb_file'],
+    'program/verbs': ['key_file', 'show'],
+    'program/main': ['cores', 'large_blocks'],
     'sim': [
         'change_feed',
         'connections',
@@ -296,10 +297,10 @@ unit_tests = {
         'sockets',
         'transfers',
     ],
-    'format': ['backup_record', 'entry', 'script_message', 'state_row', 'txn_message', 'txn_record', 'zk_message'],
-    'snapshot': ['catch_up', 'cuts', 'faults', 'flow', 'message', 'remove', 'rows', 'snapshots', 'window', 'spool'],
-    'metrics': ['error_counts', 'exposition', 'percentiles', 'rates', 'recent_events'],
-    'session': ['multi_queue', 'session', 'watch_list'],
+    'model/format': ['backup_record', 'entry', 'script_message', 'state_row', 'txn_message', 'txn_record', 'zk_message'],
+    'shard/snapshot': ['catch_up', 'cuts', 'faults', 'flow', 'message', 'remove', 'rows', 'snapshots', 'window', 'spool'],
+    'base/metrics': ['error_counts', 'exposition', 'percentiles', 'rates', 'recent_events'],
+    'gateway/session': ['multi_queue', 'session', 'watch_list'],
     'cluster': [
         'bootstrap',
         'bootstrap_flags',
@@ -317,10 +318,10 @@ unit_tests = {
         'stalls',
         'status_message',
     ],
-    'disk': ['background', 'disk', 'log_garbage', 'pace', 'space'],
-    'call': ['call'],
-    'watches': ['watches'],
-    'front': [
+    'cluster/disk': ['background', 'disk', 'log_garbage', 'pace', 'space'],
+    'gateway/call': ['call'],
+    'ports/watches': ['watches'],
+    'ports/front': [
         'acl',
         'connection',
         'cork',
@@ -364,12 +365,13 @@ fake_env_lib = static_library(
     dependencies: env_dep,
 )
 unit_programs = []
-foreach room, files : unit_tests
+foreach folder, files : unit_tests
+    room = folder.split('/')[-1]
     foreach file : files
         name = room + '_' + file
         unit_programs += executable(
             'test_' + name,
-            room / 'test_' + file + '.c',
+            folder / 'test_' + file + '.c',
             include_directories: [root_inc, include_directories('.')],
             dependencies: [get_variable(room + '_dep'), m_dep],
             link_args: fast_linker + unit_link_args.get(name, []),

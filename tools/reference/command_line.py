@@ -1,4 +1,4 @@
-"""The pages of the server's options and of the verbs, from the tables of src/config."""
+"""The pages of the server's options and of the verbs, from the tables of src/base/config."""
 
 import dataclasses
 import functools
@@ -100,7 +100,7 @@ def verbs() -> dict[str, Verb]:
 
 def options_page() -> list[str]:
     options = verbs()["server"].options
-    blocks = [title("Server options", "src/config/options_table.c"), OPTIONS_INTRODUCTION]
+    blocks = [title("Server options", "src/base/config/options_table.c"), OPTIONS_INTRODUCTION]
     blocks.append(paragraph(verbs()[""].behind))
     for topic in dict.fromkeys(option.topic for option in options):
         its = [option for option in options if option.topic == topic]
@@ -125,7 +125,7 @@ def options_of(verb: Verb) -> str:
 def tools_page() -> list[str]:
     program, *named = verbs().values()
     blocks = [
-        title("Command line", "the tables of src/config"),
+        title("Command line", "the tables of src/base/config"),
         TOOLS_INTRODUCTION,
         paragraph(program.behind),
         table(

@@ -3,7 +3,7 @@
 from reference import failures, source
 from reference.markdown import code, inline, paragraph, table, title
 
-TABLE = "src/doctor/findings.def"
+TABLE = "src/planning/doctor/findings.def"
 
 INTRODUCTION = """
 `dougong doctor` asks all nodes, and says what is wrong, why that matters, and what mends it. This page lists everything

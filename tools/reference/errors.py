@@ -11,9 +11,12 @@ from reference.markdown import code, inline, table, title
 TABLE = "src/gateway/router/error_codes.def"
 STATUSES = "src/base/status.def"
 # These rooms are clients of a node, or read the command line. They send no replies.
-SILENT_ROOMS = tuple(f"src/{room}/" for room in "backup client config migrate verbs".split())
+SILENT_ROOMS = (
+    "src/base/config/",
+    *(f"src/program/{room}/" for room in ("backup", "client", "migrate", "verbs")),
+)
 # This table only quotes errors.
-QUOTES = "src/doctor/failures.def"
+QUOTES = "src/planning/doctor/failures.def"
 # These words begin texts that look like error replies, but are none.
 NO_CODES = {"NULL", "TLS"}
 CODE = re.compile(r"-?([A-Z]{3,})(?: |\\r|$)")

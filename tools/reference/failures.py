@@ -6,12 +6,12 @@ from collections.abc import Iterator, Mapping
 from reference import errors, source
 from reference.markdown import code, inline, table
 
-TABLE = "src/doctor/failures.def"
-FINDINGS = "src/doctor/findings.def"
+TABLE = "src/planning/doctor/failures.def"
+FINDINGS = "src/planning/doctor/findings.def"
 UNCOUNTED = {"STATE": "", "MISTAKE": "the application's mistake", "ROUTINE": "routine"}
 ENUMS = {"ZOOKEEPER": "zk_error", "HTTP": "http_status"}
 # Only these rooms have connections of clients.
-ROOMS = tuple(f"src/{room}/" for room in ("command", "front", "gateway", "node"))
+ROOMS = tuple(f"src/{room}/" for room in ("command", "ports", "gateway", "node"))
 ENDS = re.compile(
     r"must_close = |\b(?:session_(?:close|cut|answer_last)|env_conn_close|zk_client_drop)\("
 )

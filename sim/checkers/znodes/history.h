@@ -6,7 +6,7 @@
 #ifndef SIM_CHECKERS_ZNODES_HISTORY_H
 #define SIM_CHECKERS_ZNODES_HISTORY_H
 
-#include "format/zk_message.h"
+#include "model/format/zk_message.h"
 #include "sim/checkers/tally.h"
 #include "sim/checkers/znodes/imports.h"
 #include "sim/checkers/znodes/watches.h"

@@ -1,6 +1,6 @@
 #include "sim/checkers/znodes/images.h"
 
-#include "znode/rows.h"
+#include "model/znode/rows.h"
 
 struct reading {
     struct execution execution;

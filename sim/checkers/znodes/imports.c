@@ -1,8 +1,8 @@
 #include "sim/checkers/znodes/imports.h"
 
 #include "base/mem.h"
-#include "znode/import.h"
-#include "znode/request.h"
+#include "model/znode/import.h"
+#include "model/znode/request.h"
 
 struct model_run {
     struct list link;

@@ -6,7 +6,7 @@
 #define SIM_CHECKERS_ZNODES_TREE_H
 
 #include "base/omap.h"
-#include "protocol/jute.h"
+#include "base/protocol/jute.h"
 
 #define MODEL_PATH_BYTES 512u
 

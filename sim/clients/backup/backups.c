@@ -3,12 +3,12 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "backup/take.h"
-#include "backup/versions.h"
 #include "base/assert.h"
+#include "program/backup/take.h"
+#include "program/backup/versions.h"
+#include "shard/snapshot/cuts.h"
 #include "sim/clients/connection.h"
 #include "sim/clients/values.h"
-#include "snapshot/cuts.h"
 
 #define GAP_US_MAX (800 * MS_US)
 #define PATIENCE_MS 4000u /* amid faults */

@@ -2,8 +2,8 @@
 
 #include <inttypes.h>
 
-#include "backup/flush.h"
-#include "backup/restore.h"
+#include "program/backup/flush.h"
+#include "program/backup/restore.h"
 #include "sim/clients/connection.h"
 #include "sim/clients/values.h"
 

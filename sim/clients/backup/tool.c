@@ -6,8 +6,8 @@
 #include "base/codec.h"
 #include "base/crc.h"
 #include "base/fiber.h"
-#include "protocol/resp_reply.h"
-#include "protocol/resp_writer.h"
+#include "base/protocol/resp_reply.h"
+#include "base/protocol/resp_writer.h"
 
 #define TOOLS_CLIENT (SIM_CLIENTS_MAX - 1)
 #define PATIENCE_US (30 * SECOND_US)

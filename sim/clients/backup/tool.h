@@ -5,7 +5,7 @@
 #ifndef SIM_CLIENTS_BACKUP_TOOL_H
 #define SIM_CLIENTS_BACKUP_TOOL_H
 
-#include "client/link.h"
+#include "program/client/link.h"
 #include "sim/faults/faults.h"
 #include "sim/faults/operator.h"
 

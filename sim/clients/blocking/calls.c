@@ -3,8 +3,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "data/slot.h"
-#include "protocol/resp_reply.h"
+#include "base/protocol/resp_reply.h"
+#include "model/data/slot.h"
 #include "sim/clients/values.h"
 
 #define PUSH_SCRIPT "return redis.call(ARGV[1], KEYS[1], unpack(ARGV, 2))"

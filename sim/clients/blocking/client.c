@@ -4,7 +4,7 @@
 
 #include "base/assert.h"
 #include "base/level.h"
-#include "protocol/resp_reply.h"
+#include "base/protocol/resp_reply.h"
 #include "sim/clients/values.h"
 
 #define CALLERS_CLIENT (SIM_CLIENTS_MAX - 1)

@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "base/level.h"
 #include "command/types/awaited.h"
-#include "wait/waits.h"
+#include "messaging/wait/waits.h"
 
 #define PURPOSE_LINEUPS 931u
 #define TICK_US (5 * MS_US)

@@ -5,7 +5,7 @@
 #ifndef SIM_CLIENTS_DELTAS_ARCHIVER_H
 #define SIM_CLIENTS_DELTAS_ARCHIVER_H
 
-#include "backup/follow.h"
+#include "program/backup/follow.h"
 #include "sim/checkers/moments.h"
 #include "sim/checkers/znodes/history.h"
 #include "sim/clients/backup/backups.h"

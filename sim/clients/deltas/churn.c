@@ -2,7 +2,7 @@
 
 #include <inttypes.h>
 
-#include "protocol/resp_reply.h"
+#include "base/protocol/resp_reply.h"
 
 #define DATABASE 5u
 #define COMMANDS_MAX 6u

@@ -2,10 +2,10 @@
  */
 #include <stdio.h>
 
-#include "data/slot.h"
+#include "base/protocol/resp_reply.h"
+#include "base/protocol/resp_writer.h"
+#include "model/data/slot.h"
 #include "node/node_loading.h"
-#include "protocol/resp_reply.h"
-#include "protocol/resp_writer.h"
 #include "sim/clients/connection.h"
 #include "sim/clients/deltas/replayer.h"
 

@@ -1,7 +1,7 @@
 #include "sim/clients/deltas/replayer.h"
 
-#include "backup/replay/replay.h"
 #include "base/mem.h"
+#include "program/backup/replay/replay.h"
 #include "sim/checkers/znodes/images.h"
 
 #define GAP_US_MAX (300 * MS_US)

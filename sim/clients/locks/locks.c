@@ -2,7 +2,7 @@
 
 #include "base/assert.h"
 #include "base/level.h"
-#include "data/slot.h"
+#include "model/data/slot.h"
 
 #define PURPOSE_LOCK_CLIENTS                                                                       \
     950u /* Each lock client has three purposes, and the two readers follow. */

@@ -1,5 +1,5 @@
 /* The operator switches there and back, with a tool that is killed at any call of its two links. */
-#include "backup/replay/switchover.h"
+#include "program/backup/replay/switchover.h"
 #include "sim/clients/backup/backups.h"
 #include "sim/clients/switchover/sites.h"
 

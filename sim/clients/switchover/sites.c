@@ -1,8 +1,8 @@
 #include "sim/clients/switchover/sites.h"
 
-#include "backup/follow.h"
-#include "backup/replay/replay.h"
 #include "base/mem.h"
+#include "program/backup/follow.h"
+#include "program/backup/replay/replay.h"
 
 #define EVERY_MS_MIN 1000u
 #define EVERY_MS_MAX 6000u

@@ -5,7 +5,7 @@
 #ifndef SIM_CLIENTS_SWITCHOVER_SITES_H
 #define SIM_CLIENTS_SWITCHOVER_SITES_H
 
-#include "backup/directory.h"
+#include "program/backup/directory.h"
 #include "sim/clients/backup/tool.h"
 
 #define SITES 2u

@@ -1,7 +1,7 @@
 /* The users of two sites are not told which takes writes, and judge what either answers. */
 #include <inttypes.h>
 
-#include "protocol/resp_reply.h"
+#include "base/protocol/resp_reply.h"
 #include "sim/clients/deltas/churn.h"
 #include "sim/clients/switchover/sites.h"
 

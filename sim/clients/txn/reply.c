@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "protocol/resp_reply.h"
+#include "base/protocol/resp_reply.h"
 #include "sim/clients/txn/scripts.h"
 #include "sim/clients/values.h"
 

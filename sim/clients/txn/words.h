@@ -7,7 +7,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
-#include "data/slot.h"
+#include "model/data/slot.h"
 #include "sim/clients/txn/client.h"
 #include "sim/clients/values.h"
 

@@ -2,8 +2,8 @@
  * Importers bring subtrees to the paths on which the clients work. They die, give up, get in each
  * other's way, and repeat steps long after their time. The model judges each step as it is applied.
  */
+#include "model/znode/import.h"
 #include "sim/clients/znodes/znodes.h"
-#include "znode/import.h"
 
 #define PATIENCE_US SECOND_US
 #define LATE_RUNS_MAX 3u

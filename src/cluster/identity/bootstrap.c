@@ -9,7 +9,7 @@
 
 #include "base/assert.h"
 #include "base/codec.h"
-#include "peer/message_kind.h"
+#include "replication/peer/message_kind.h"
 
 /* The members follow this much of a bootstrap message; see docs/internals/protocol.md. */
 #define HEAD_BYTES (8u + 2u * IDENTITY_ID_BYTES)

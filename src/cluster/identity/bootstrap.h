@@ -48,7 +48,7 @@
 #include "base/status.h"
 #include "cluster/identity/identity.h"
 #include "cluster/members/refusal.h"
-#include "peer/peers.h"
+#include "replication/peer/peers.h"
 
 /*
  * The owner calls bootstrap_tick at this interval until the cluster is formed. Members that are not

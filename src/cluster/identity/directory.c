@@ -2,11 +2,11 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/config/address.h"
+#include "cluster/disk/space.h"
 #include "cluster/identity/rebuild.h"
 #include "cluster/internal.h"
-#include "config/address.h"
-#include "disk/space.h"
-#include "placement/planner.h"
+#include "planning/placement/planner.h"
 
 static void new_id(struct env *env, uint8_t out_id[IDENTITY_ID_BYTES])
 {

@@ -7,9 +7,9 @@
 #include "base/assert.h"
 #include "base/crc.h"
 #include "base/level.h"
-#include "disk/space.h"
-#include "placement/planner.h"
-#include "placement/words.h"
+#include "cluster/disk/space.h"
+#include "planning/placement/planner.h"
+#include "planning/placement/words.h"
 
 #define READ_BYTES 8192u /* enough for the longest list and all other fields but the map */
 #define FILE_BYTES_MAX (READ_BYTES + MAP_TEXT_BYTES_MAX)

@@ -5,12 +5,12 @@
 #ifndef CLUSTER_IDENTITY_IDENTITY_H
 #define CLUSTER_IDENTITY_IDENTITY_H
 
+#include "base/env/env.h"
 #include "base/limits.h"
 #include "base/status.h"
-#include "cipher/data_key.h"
 #include "cluster/identity/lineage.h"
-#include "env/env.h"
-#include "placement/map.h"
+#include "planning/placement/map.h"
+#include "security/cipher/data_key.h"
 
 #define IDENTITY_FILE "node"
 /* This empty file is an order of `dougong init`. A founder that waits removes it at once. */

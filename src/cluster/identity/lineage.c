@@ -2,7 +2,7 @@
 
 #include "base/assert.h"
 #include "base/codec.h"
-#include "placement/map.h"
+#include "planning/placement/map.h"
 
 /* A stamp stays below 2^63, so that the sequences which start from it cannot overflow. */
 #define STAMP_MS_MASK ((UINT64_C(1) << (63u - LINEAGE_STAMP_RANDOM_BITS)) - 1)

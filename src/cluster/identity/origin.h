@@ -8,7 +8,7 @@
 #ifndef CLUSTER_IDENTITY_ORIGIN_H
 #define CLUSTER_IDENTITY_ORIGIN_H
 
-#include "placement/map.h"
+#include "planning/placement/map.h"
 
 /* For so long after an unattended founding, any member of an older cluster can stop the new one. */
 #define ORIGIN_PROBATION_MS 600000u

@@ -21,10 +21,10 @@
 #include <stdio.h>
 
 #include "base/level.h"
+#include "cluster/disk/space.h"
 #include "cluster/identity/identity.h"
 #include "cluster/internal.h"
-#include "consensus/replica.h"
-#include "disk/space.h"
+#include "replication/consensus/replica.h"
 
 #define DAMAGED_MAX 1000u
 /* A restored directory does not know how often its node has started since, so it skips so many. */

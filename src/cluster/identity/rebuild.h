@@ -2,8 +2,8 @@
 #ifndef CLUSTER_IDENTITY_REBUILD_H
 #define CLUSTER_IDENTITY_REBUILD_H
 
-#include "cipher/data_key.h"
-#include "env/env.h"
+#include "base/env/env.h"
+#include "security/cipher/data_key.h"
 
 struct identity;
 

@@ -7,8 +7,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/config/address.h"
 #include "cluster/internal.h"
-#include "config/address.h"
 
 #define ANNOUNCE_AGAIN_MS 1000u
 #define KEY_BYTES 16u

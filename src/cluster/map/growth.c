@@ -9,8 +9,8 @@
 #include "base/mem.h"
 #include "base/units.h"
 #include "cluster/internal.h"
-#include "placement/map_edit.h"
-#include "placement/splits.h"
+#include "planning/placement/map_edit.h"
+#include "planning/placement/splits.h"
 
 /* A cause that may pass must last for so many times --split-after. */
 #define LASTING_TIMES 30u

@@ -20,16 +20,16 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
+#include "base/config/address.h"
 #include "base/mem.h"
 #include "cluster/internal.h"
 #include "cluster/map/role_report.h"
 #include "cluster/members/members.h"
-#include "config/address.h"
-#include "placement/founding.h"
-#include "placement/map_edit.h"
-#include "placement/planner.h"
-#include "placement/redundancy.h"
-#include "placement/space.h"
+#include "planning/placement/founding.h"
+#include "planning/placement/map_edit.h"
+#include "planning/placement/planner.h"
+#include "planning/placement/redundancy.h"
+#include "planning/placement/space.h"
 
 /* A proposer that has lost more often in a row waits, up to twice as long each time. */
 #define LOSSES_FREE 3u

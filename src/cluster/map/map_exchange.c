@@ -6,10 +6,10 @@
  */
 #include <inttypes.h>
 
-#include "audit/log.h"
 #include "base/assert.h"
 #include "base/codec.h"
 #include "cluster/internal.h"
+#include "security/audit/log.h"
 
 /* A node asks for a map at most this often, so that it does not get one from every other. */
 #define ASK_AGAIN_MS 100u

@@ -1,7 +1,7 @@
 #include "cluster/map/role_report.h"
 
 #include "base/codec.h"
-#include "placement/map_edit.h"
+#include "planning/placement/map_edit.h"
 
 #define HAS_LEFT UINT8_MAX
 

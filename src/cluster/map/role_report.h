@@ -5,7 +5,7 @@
 #ifndef CLUSTER_MAP_ROLE_REPORT_H
 #define CLUSTER_MAP_ROLE_REPORT_H
 
-#include "placement/map.h"
+#include "planning/placement/map.h"
 
 #define ROLE_RECORD_BYTES (6u + MAP_REPLICAS_MAX)
 #define ROLE_REPORT_BYTES_MAX ((size_t)(LIMIT_GROUPS + 1) * ROLE_RECORD_BYTES)

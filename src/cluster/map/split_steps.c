@@ -18,7 +18,7 @@
 #include "cluster/internal.h"
 #include "cluster/members/members.h"
 #include "shard/upkeep/split.h"
-#include "store/frozen.h"
+#include "storage/store/frozen.h"
 
 /* A plan is called off only after at least so many round trips, which hold several attempts. */
 #define PLAN_TRIPS 60u

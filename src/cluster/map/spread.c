@@ -11,9 +11,9 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "cluster/internal.h"
-#include "placement/leaders.h"
-#include "placement/moves.h"
-#include "placement/planner.h"
+#include "planning/placement/leaders.h"
+#include "planning/placement/moves.h"
+#include "planning/placement/planner.h"
 
 #define HOT_LEADER_ROUNDS 3u
 #define HOT_HOLDER_ROUNDS 120u

@@ -16,9 +16,9 @@
 #include <assert.h>
 #include <inttypes.h>
 
+#include "cluster/disk/space.h"
 #include "cluster/identity/origin.h"
 #include "cluster/internal.h"
-#include "disk/space.h"
 
 /*
  * All founders may have lost their directories while later members live. Those call a missing node

@@ -14,10 +14,10 @@
 #include <inttypes.h>
 
 #include "base/codec.h"
+#include "base/config/address.h"
 #include "cluster/internal.h"
-#include "config/address.h"
-#include "peer/peers_audit.h"
-#include "placement/map_edit.h"
+#include "planning/placement/map_edit.h"
+#include "replication/peer/peers_audit.h"
 
 #define GUEST_WAS_REMOVED "it " REFUSAL_WAS_REMOVED
 #define ASK_MS 100u

@@ -2,9 +2,9 @@
 
 #include "base/assert.h"
 #include "base/level.h"
-#include "placement/majorities.h"
-#include "placement/map_edit.h"
-#include "placement/planner.h"
+#include "planning/placement/majorities.h"
+#include "planning/placement/map_edit.h"
+#include "planning/placement/planner.h"
 
 /* Returns the member that this replica of the map stands for, of the highest epoch, or NULL. */
 static const struct engine_member *member_of(const struct engine_config *config,

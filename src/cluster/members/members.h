@@ -3,8 +3,8 @@
 #define CLUSTER_MEMBERS_MEMBERS_H
 
 #include "cluster/reports/status_message.h"
-#include "consensus/replica.h"
-#include "placement/map.h"
+#include "planning/placement/map.h"
+#include "replication/consensus/replica.h"
 
 /* The rest of the map says this about how a group may get to the wishes in its row. */
 struct members_limits {

@@ -6,9 +6,9 @@
  */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/protocol/resp_writer.h"
 #include "base/units.h"
 #include "cluster/internal.h"
-#include "protocol/resp_writer.h"
 
 /* A rate is the mean over this many ticks, so it is exactly 0 that long after the last command. */
 #define STEPS 4u

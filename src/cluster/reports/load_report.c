@@ -1,6 +1,6 @@
 #include "cluster/reports/load_report.h"
 
-#include "data/slot.h"
+#include "model/data/slot.h"
 
 #define GROUP_BYTES 26u
 #define KEY_BYTES 11u /* before the figures */

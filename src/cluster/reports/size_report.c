@@ -2,7 +2,7 @@
 
 #include "base/codec.h"
 #include "cluster/reports/load_report.h"
-#include "data/slot.h"
+#include "model/data/slot.h"
 
 void size_report_start(struct buf *out, const struct disk_use *use)
 {

@@ -7,7 +7,7 @@
 
 #include "base/mem.h"
 #include "cluster/internal.h"
-#include "placement/space.h"
+#include "planning/placement/space.h"
 
 /* The figures of a disk keep this many binary digits, so that an idle node has nothing to tell. */
 #define DISK_DIGITS 10u

@@ -7,7 +7,7 @@
 #ifndef CLUSTER_REPORTS_STALLS_H
 #define CLUSTER_REPORTS_STALLS_H
 
-#include "consensus/replica.h"
+#include "replication/consensus/replica.h"
 
 /* A voter is stalled after so many ticks without progress. */
 #define STALL_TICKS 4u

@@ -7,10 +7,10 @@
 
 #include "base/assert.h"
 #include "base/endian.h"
+#include "base/env/shares.h"
 #include "cluster/internal.h"
 #include "cluster/members/levels.h"
 #include "cluster/members/members.h"
-#include "env/shares.h"
 
 /* ---- the smallest node (MEM-2) --------------------------------------------------------------- */
 

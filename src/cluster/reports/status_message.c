@@ -3,7 +3,7 @@
 #include "base/assert.h"
 #include "base/endian.h"
 #include "base/level.h"
-#include "peer/message_kind.h"
+#include "replication/peer/message_kind.h"
 
 /* These describe byte 1 of the message. Older builds read only FLAG_FULL. */
 enum {

@@ -1,11 +1,11 @@
 /* The ACL command. The catalog carries out SETUSER and DELUSER; the others need only this node. */
-#include "acl/rights.h"
 #include "base/level.h"
+#include "base/protocol/resp_writer.h"
 #include "command/admin/port.h"
 #include "command/argument.h"
 #include "command/help.h"
 #include "command/rights.h"
-#include "protocol/resp_writer.h"
+#include "security/acl/rights.h"
 
 #define GENPASS_BITS_DEFAULT 256
 #define GENPASS_BITS_MAX 4096

@@ -2,9 +2,9 @@
 #ifndef COMMAND_ADMIN_CLIENT_AUDIT_H
 #define COMMAND_ADMIN_CLIENT_AUDIT_H
 
-#include "acl/acl.h"
-#include "audit/log.h"
 #include "command/command.h"
+#include "security/acl/acl.h"
+#include "security/audit/log.h"
 
 #define AUDIT_REASON_LOGIN "login"
 #define AUDIT_REASON_ALL_KEYS "all-keys"

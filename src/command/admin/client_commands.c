@@ -1,6 +1,7 @@
 /* CLIENT and MONITOR. A handler does this node's part, and relays the rest. */
 #include "base/assert.h"
 #include "base/level.h"
+#include "base/protocol/resp_writer.h"
 #include "command/admin/admin.h"
 #include "command/admin/client_filter.h"
 #include "command/admin/client_name.h"
@@ -9,7 +10,6 @@
 #include "command/argument.h"
 #include "command/command.h"
 #include "command/help.h"
-#include "protocol/resp_writer.h"
 
 static enum command_result client_getname_run(struct command_call *call);
 static enum command_result client_id_run(struct command_call *call);

@@ -1,10 +1,10 @@
 #include "command/admin/client_filter.h"
 
-#include "acl/acl.h"
+#include "base/protocol/resp_writer.h"
 #include "base/units.h"
 #include "command/admin/clients.h"
 #include "command/argument.h"
-#include "protocol/resp_writer.h"
+#include "security/acl/acl.h"
 
 static bool fail_shown(struct command_call *call, const char *format, struct bytes word)
 {

@@ -1,6 +1,6 @@
 #include "command/admin/client_name.h"
 
-#include "protocol/resp_writer.h"
+#include "base/protocol/resp_writer.h"
 
 static bool is_plain(struct bytes text)
 {

@@ -1,10 +1,10 @@
 #include "command/admin/client_tracking.h"
 
+#include "base/protocol/resp_writer.h"
 #include "command/admin/client_filter.h"
 #include "command/admin/clients.h"
 #include "command/argument.h"
 #include "command/pubsub.h"
-#include "protocol/resp_writer.h"
 
 #define SWITCH_HINT                                                                                \
     "before disabling tracking for this client, and then re-enabling it with a different mode."

@@ -4,9 +4,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "acl/users.h"
 #include "base/assert.h"
 #include "base/level.h"
+#include "base/protocol/resp_writer.h"
 #include "command/admin/client_audit.h"
 #include "command/admin/slowlog.h"
 #include "command/command.h"
@@ -14,9 +14,9 @@
 #include "command/locks.h"
 #include "command/rights.h"
 #include "command/types/string_access.h"
-#include "placement/map.h"
-#include "protocol/resp_writer.h"
-#include "znode/import.h"
+#include "model/znode/import.h"
+#include "planning/placement/map.h"
+#include "security/acl/users.h"
 
 #define SLOTS_TEXT_BYTES 16u     /* "16383-16383" */
 #define TRANSACTION_ID_BYTES 48u /* two u32, a u64, two dashes */

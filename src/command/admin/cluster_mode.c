@@ -7,11 +7,11 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
+#include "base/protocol/resp_writer.h"
 #include "command/argument.h"
 #include "command/help.h"
 #include "command/keys/scan.h"
-#include "data/topology.h"
-#include "protocol/resp_writer.h"
+#include "model/data/topology.h"
 
 #define TEXT_BYTES_MAX MIB
 

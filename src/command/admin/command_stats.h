@@ -5,10 +5,10 @@
 #ifndef COMMAND_ADMIN_COMMAND_STATS_H
 #define COMMAND_ADMIN_COMMAND_STATS_H
 
+#include "base/metrics/percentiles.h"
 #include "base/stat.h"
 #include "command/command.h"
 #include "command/script/trace.h"
-#include "metrics/percentiles.h"
 
 struct command_stat {
     const struct command *command;

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/glob.h"
 #include "base/level.h"
+#include "base/protocol/resp_writer.h"
 #include "command/admin/admin.h"
 #include "command/admin/clients.h"
 #include "command/admin/port.h"
@@ -11,7 +12,6 @@
 #include "command/argument.h"
 #include "command/command.h"
 #include "command/help.h"
-#include "protocol/resp_writer.h"
 
 #define VALUE_BYTES_MAX (64u * KIB)
 /* This exceeds the number of settings, so a longer CONFIG SET cannot be valid. */

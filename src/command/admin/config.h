@@ -3,7 +3,7 @@
 #define COMMAND_ADMIN_CONFIG_H
 
 #include "command/command.h"
-#include "evict/settings.h"
+#include "model/evict/settings.h"
 
 /* The catalog prepares this in its place. */
 extern const struct command command_set_limit;

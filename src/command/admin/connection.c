@@ -1,12 +1,12 @@
 /* Commands about the connection itself. They run on the gateway. */
+#include "base/protocol/error_texts.h"
+#include "base/protocol/resp_writer.h"
 #include "base/redis_version.h"
 #include "command/admin/admin.h"
 #include "command/admin/client_name.h"
 #include "command/admin/login.h"
 #include "command/argument.h"
 #include "command/command.h"
-#include "protocol/error_texts.h"
-#include "protocol/resp_writer.h"
 
 static enum command_result ping_run(struct command_call *call);
 static enum command_result echo_run(struct command_call *call);

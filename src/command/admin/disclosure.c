@@ -1,11 +1,11 @@
 #include "command/admin/disclosure.h"
 
-#include "acl/rights.h"
-#include "acl/rules.h"
 #include "base/scan.h"
 #include "command/admin/settings_table.h"
 #include "command/secret.h"
 #include "command/syntax.h"
+#include "security/acl/rights.h"
+#include "security/acl/rules.h"
 
 static size_t first_of(const struct disclosure *d)
 {

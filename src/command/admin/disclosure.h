@@ -5,8 +5,8 @@
 #ifndef COMMAND_ADMIN_DISCLOSURE_H
 #define COMMAND_ADMIN_DISCLOSURE_H
 
-#include "acl/users.h"
 #include "command/command.h"
+#include "security/acl/users.h"
 
 struct disclosure {
     const struct command *command;

@@ -1,8 +1,8 @@
 #include "command/admin/flush_rights.h"
 
-#include "acl/rights.h"
 #include "command/admin/tree_rights.h"
-#include "znode/import.h"
+#include "model/znode/import.h"
+#include "security/acl/rights.h"
 
 static void require(struct verdict *v, struct verdict other)
 {

@@ -4,9 +4,9 @@
 
 #include "base/assert.h"
 #include "base/crc.h"
+#include "base/protocol/resp_writer.h"
 #include "base/units.h"
-#include "data/slot.h"
-#include "protocol/resp_writer.h"
+#include "model/data/slot.h"
 
 #define COUNT_DEFAULT 10
 /* Each tick takes this fraction from all counts, so they stand for about as many seconds. */

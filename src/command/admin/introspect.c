@@ -1,6 +1,7 @@
 /* COMMAND and its subcommands, answered entirely from the command table. */
 
 #include "base/glob.h"
+#include "base/protocol/resp_writer.h"
 #include "command/admin/port.h"
 #include "command/argument.h"
 #include "command/command.h"
@@ -8,7 +9,6 @@
 #include "command/help.h"
 #include "command/syntax.h"
 #include "command/words.h"
-#include "protocol/resp_writer.h"
 
 #define NAMES_MAX 1024u
 #define PATTERN_BYTES_MAX 1024u

@@ -2,6 +2,8 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
+#include "base/metrics/latency.h"
+#include "base/protocol/resp_writer.h"
 #include "command/admin/admin.h"
 #include "command/admin/clients.h"
 #include "command/admin/command_stats.h"
@@ -10,8 +12,6 @@
 #include "command/argument.h"
 #include "command/command.h"
 #include "command/help.h"
-#include "metrics/latency.h"
-#include "protocol/resp_writer.h"
 
 static enum command_result slowlog_get_run(struct command_call *call);
 static enum command_result slowlog_len_run(struct command_call *call);

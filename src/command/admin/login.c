@@ -1,9 +1,9 @@
 #include "command/admin/login.h"
 
-#include "acl/rights.h"
 #include "command/admin/client_audit.h"
 #include "command/argument.h"
 #include "command/rights.h"
+#include "security/acl/rights.h"
 
 bool command_credentials(const struct command *command,
                          const struct bytes *args,

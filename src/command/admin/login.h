@@ -2,9 +2,9 @@
 #ifndef COMMAND_ADMIN_LOGIN_H
 #define COMMAND_ADMIN_LOGIN_H
 
-#include "acl/acl.h"
-#include "acl/throttle.h"
 #include "command/command.h"
+#include "security/acl/acl.h"
+#include "security/acl/throttle.h"
 
 #define LOGIN_THROTTLED                                                                            \
     "TRYAGAIN too many wrong passwords from this address; this one was not checked"

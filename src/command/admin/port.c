@@ -1,7 +1,7 @@
 #include "command/admin/port.h"
 
+#include "base/config/node_config.h"
 #include "command/admin/cluster_mode.h"
-#include "config/node_config.h"
 
 /* ---- commands -------------------------------------------------------------------------------- */
 

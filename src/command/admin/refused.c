@@ -3,9 +3,9 @@
  * automatic under Raft, and the other commands have no meaning in this cluster. COMMAND hides them
  * all, so a client that checks for one sees that it is unavailable.
  */
+#include "base/protocol/resp_writer.h"
 #include "command/command.h"
 #include "command/help.h"
-#include "protocol/resp_writer.h"
 
 static enum command_result module_list_run(struct command_call *call);
 

@@ -1,4 +1,4 @@
-/* The table of SENTINEL. The answers come from node/sentinel. */
+/* The table of SENTINEL. The answers come from ports/sentinel. */
 #include "command/admin/sentinel.h"
 
 #include "command/help.h"

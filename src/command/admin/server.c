@@ -3,13 +3,13 @@
 
 #include "base/assert.h"
 #include "base/decimal.h"
+#include "base/protocol/resp_writer.h"
 #include "base/redis_version.h"
 #include "base/units.h"
 #include "command/admin/admin.h"
 #include "command/admin/sentinel.h"
 #include "command/argument.h"
 #include "command/command.h"
-#include "protocol/resp_writer.h"
 
 #define INFO_BYTES_MAX (4u * MIB)
 /* INFO ignores section names beyond this count, which exceeds the number of sections. */

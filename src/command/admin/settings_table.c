@@ -4,13 +4,13 @@
 #include <stddef.h>
 #include <stdio.h>
 
-#include "acl/acl.h"
 #include "base/assert.h"
+#include "base/config/amount.h"
+#include "base/config/database_list.h"
 #include "command/client.h"
 #include "command/words.h"
-#include "config/amount.h"
-#include "config/database_list.h"
-#include "notify/event.h"
+#include "messaging/notify/event.h"
+#include "security/acl/acl.h"
 
 #define VALUE_BYTES 1024u
 #define NUMBER_BYTES 32u

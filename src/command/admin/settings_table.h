@@ -6,9 +6,9 @@
 #define COMMAND_ADMIN_SETTINGS_TABLE_H
 
 #include "base/bytes.h"
+#include "base/config/tls_settings.h"
 #include "command/admin/admin.h"
-#include "config/tls_settings.h"
-#include "evict/settings.h"
+#include "model/evict/settings.h"
 
 #define SETTING_PROBLEM_BYTES 192u
 

@@ -6,10 +6,10 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/mem.h"
+#include "base/protocol/resp_reply.h"
+#include "base/protocol/resp_writer.h"
 #include "base/units.h"
 #include "command/secret.h"
-#include "protocol/resp_reply.h"
-#include "protocol/resp_writer.h"
 
 /* Arguments are truncated at the same limits as in Redis. */
 #define ARGS_SHOWN 32u

@@ -4,10 +4,10 @@
 #include <math.h>
 #include <stdio.h>
 
+#include "base/protocol/resp_writer.h"
 #include "command/argument.h"
 #include "command/geo/area.h"
 #include "command/types/number.h"
-#include "protocol/resp_writer.h"
 
 static enum command_result geoadd_run(struct command_call *call);
 static enum command_result geopos_run(struct command_call *call);

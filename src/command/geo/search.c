@@ -2,9 +2,9 @@
  * The geo searches. They read the members in the cells around an area, and gather those inside it
  * in a worktable. One that stores runs at the gateway (COMMAND-4).
  */
+#include "base/protocol/resp_writer.h"
 #include "command/geo/query.h"
-#include "keyspace/element.h"
-#include "protocol/resp_writer.h"
+#include "model/keyspace/element.h"
 
 static enum command_result search_run(struct command_call *call);
 

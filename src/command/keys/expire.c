@@ -1,11 +1,11 @@
 /* Commands about key expiry: the EXPIRE family, the TTL family and PERSIST. */
 #include "base/assert.h"
+#include "base/protocol/resp_writer.h"
 #include "base/units.h"
 #include "command/argument.h"
 #include "command/command.h"
 #include "command/keys/expiry.h"
-#include "keyspace/string.h"
-#include "protocol/resp_writer.h"
+#include "model/keyspace/string.h"
 
 static enum command_result expire_run(struct command_call *call);
 static bool is_past(struct command_call *call);

@@ -6,10 +6,10 @@
 #include "command/keys/expiry.h"
 
 #include "base/assert.h"
+#include "base/protocol/resp_writer.h"
 #include "base/units.h"
 #include "command/argument.h"
-#include "keyspace/hash.h"
-#include "protocol/resp_writer.h"
+#include "model/keyspace/hash.h"
 
 bool expiry_option(struct bytes word, enum expiry_form *out_form)
 {

@@ -1,11 +1,11 @@
 /* Commands on keys of any type, and the internal command that deletes expired keys. */
 #include "base/assert.h"
+#include "base/protocol/resp_writer.h"
 #include "command/argument.h"
 #include "command/command.h"
-#include "keyspace/copy.h"
-#include "keyspace/hash.h"
-#include "keyspace/type.h"
-#include "protocol/resp_writer.h"
+#include "model/keyspace/copy.h"
+#include "model/keyspace/hash.h"
+#include "model/keyspace/type.h"
 
 /*
  * EXPIREDUE takes no further key once purging has cost this much. A field costs 1, and a hash with

@@ -1,11 +1,11 @@
 /* The MEMORY command: the memory usage of a key and of this node. */
 #include "base/level.h"
+#include "base/protocol/resp_writer.h"
 #include "command/argument.h"
 #include "command/command.h"
 #include "command/help.h"
-#include "keyspace/bands.h"
-#include "keyspace/tree/tree.h"
-#include "protocol/resp_writer.h"
+#include "model/keyspace/bands.h"
+#include "model/keyspace/tree/tree.h"
 
 static enum command_result usage_run(struct command_call *call);
 static enum command_result doctor_run(struct command_call *call);

@@ -1,14 +1,14 @@
 /* The OBJECT command, which imitates what Redis reports about how it stores a value. */
 #include "base/level.h"
+#include "base/protocol/resp_writer.h"
 #include "base/units.h"
 #include "command/command.h"
 #include "command/help.h"
-#include "evict/recency.h"
-#include "keyspace/hash.h"
-#include "keyspace/type.h"
-#include "keyspace/write_set.h"
-#include "lock/notice.h"
-#include "protocol/resp_writer.h"
+#include "model/evict/recency.h"
+#include "model/keyspace/hash.h"
+#include "model/keyspace/type.h"
+#include "model/keyspace/write_set.h"
+#include "model/lock/notice.h"
 
 static enum command_result encoding_run(struct command_call *call);
 static enum command_result freq_run(struct command_call *call);

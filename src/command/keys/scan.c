@@ -10,10 +10,10 @@
 #include "base/codec.h"
 #include "base/glob.h"
 #include "base/level.h"
+#include "base/protocol/resp_writer.h"
 #include "command/argument.h"
-#include "data/slot_set.h"
-#include "keyspace/type.h"
-#include "protocol/resp_writer.h"
+#include "model/data/slot_set.h"
+#include "model/keyspace/type.h"
 
 #define COUNT_DEFAULT 10
 #define PATTERN_TOO_LONG "ERR pattern is too long"

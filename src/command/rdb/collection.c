@@ -2,7 +2,7 @@
 
 #include <math.h>
 
-#include "keyspace/hash.h"
+#include "model/keyspace/hash.h"
 
 /* The two lengths of an item, or its length and its score, take at most this much. */
 #define ITEM_EXTRA_BYTES 13u

@@ -8,7 +8,7 @@
 
 #include "command/rdb/output.h"
 #include "command/rdb/reader.h"
-#include "keyspace/tree/tree.h"
+#include "model/keyspace/tree/tree.h"
 
 /* Writes a payload into an empty buffer. Returns false if it would not stay below its maximum. */
 MUST_CHECK bool rdb_collection_dump(struct tree *t, struct buf *out);

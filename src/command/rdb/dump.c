@@ -1,13 +1,13 @@
 /* DUMP and RESTORE, which serialize values in a format that Redis shares. */
 #include "base/assert.h"
 #include "base/level.h"
+#include "base/protocol/resp_writer.h"
 #include "command/argument.h"
 #include "command/rdb/collection.h"
 #include "command/rdb/stream.h"
 #include "command/types/collection.h"
 #include "command/types/string_access.h"
-#include "keyspace/budget.h"
-#include "protocol/resp_writer.h"
+#include "model/keyspace/budget.h"
 
 static enum command_result dump_run(struct command_call *call);
 static enum command_result restore_run(struct command_call *call);

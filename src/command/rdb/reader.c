@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "command/types/number.h"
-#include "keyspace/hash.h"
+#include "model/keyspace/hash.h"
 
 /* In RDB_TYPE_ZSET, these stand in the place of the size of a score's text. */
 #define SCORE_NAN 253u

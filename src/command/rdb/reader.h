@@ -6,7 +6,7 @@
 #define COMMAND_RDB_READER_H
 
 #include "command/rdb/packed.h"
-#include "keyspace/type.h"
+#include "model/keyspace/type.h"
 
 /* These are the ways in which a payload has the expiry of each field. */
 enum rdb_expiries {

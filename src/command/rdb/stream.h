@@ -4,7 +4,7 @@
 
 #include "command/rdb/output.h"
 #include "command/rdb/packed.h"
-#include "keyspace/stream/group.h"
+#include "model/keyspace/stream/group.h"
 
 /* These are the flags of an entry in a listpack. */
 enum rdb_stream_flag {

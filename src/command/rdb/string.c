@@ -11,7 +11,7 @@
 #include "base/codec.h"
 #include "base/crc.h"
 #include "base/limits.h"
-#include "keyspace/budget.h"
+#include "model/keyspace/budget.h"
 
 #define FOOTER_CRC_BYTES 8u
 #define CRC_PIECE_BYTES (256u * KIB)

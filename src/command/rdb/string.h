@@ -8,7 +8,7 @@
 #define COMMAND_RDB_STRING_H
 
 #include "base/codec.h"
-#include "keyspace/view.h"
+#include "model/keyspace/view.h"
 
 #define RDB_VERSION 10u
 #define RDB_EXPIRING_HASH_VERSION 12u

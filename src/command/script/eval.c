@@ -2,9 +2,9 @@
  * EVAL, FCALL and their kind. The gateway has looked the program up and appended it as the last
  * argument. The handler runs it, and gives each command that it calls to the script's runner.
  */
-#include "audit/log.h"
 #include "base/level.h"
 #include "base/prng.h"
+#include "base/protocol/resp_writer.h"
 #include "base/units.h"
 #include "command/admin/admin.h"
 #include "command/growth.h"
@@ -12,7 +12,7 @@
 #include "command/rights.h"
 #include "command/script/script.h"
 #include "command/uses.h"
-#include "protocol/resp_writer.h"
+#include "security/audit/log.h"
 
 #define KEYS_AT 3u
 /* A script's further refusals do not reach ACL LOG, and the audit log only counts them. */

@@ -10,7 +10,7 @@
 
 #include "base/list.h"
 #include "base/shared.h"
-#include "sandbox/sandbox.h"
+#include "command/sandbox/sandbox.h"
 
 #define ERROR_NO_FUNCTION "ERR Function not found"
 #define ERROR_SCRIPT_WRITES "ERR Can not execute a script with write flag using *_ro command."

@@ -1,11 +1,11 @@
 #include "command/script/script.h"
 
-#include "acl/rights.h"
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/fiber.h"
+#include "base/protocol/resp_writer.h"
 #include "base/units.h"
-#include "protocol/resp_writer.h"
+#include "security/acl/rights.h"
 
 #define US_WORK 1000u
 /* The paused scripts share this much of a turn, and one alone takes half of it. */

@@ -8,12 +8,12 @@
 #ifndef COMMAND_SCRIPT_SCRIPT_H
 #define COMMAND_SCRIPT_SCRIPT_H
 
+#include "base/env/env.h"
 #include "base/list.h"
 #include "command/command.h"
+#include "command/sandbox/sandbox.h"
 #include "command/script/functions.h"
 #include "command/script/trace.h"
-#include "env/env.h"
-#include "sandbox/sandbox.h"
 
 /* At most this many scripts of a node are paused at a time. Others that may pause wait for them. */
 #define SCRIPTS_RUNNING_MAX 128u

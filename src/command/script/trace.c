@@ -1,9 +1,9 @@
 #include "command/script/trace.h"
 
 #include "base/codec.h"
+#include "base/protocol/resp_writer.h"
 #include "command/monitor_text.h"
 #include "command/pubsub.h"
-#include "protocol/resp_writer.h"
 
 /* No refusal and no message begins with this byte, which tells the two envelopes apart. */
 #define TRACE_MARK 0xffu

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "keyspace/budget.h"
+#include "model/keyspace/budget.h"
 
 #define ID_TEXT_BYTES_MAX 127u
 #define DIGITS_MAX 20u

@@ -5,11 +5,11 @@
 #ifndef COMMAND_STREAM_ACCESS_H
 #define COMMAND_STREAM_ACCESS_H
 
+#include "base/protocol/resp_writer.h"
 #include "command/argument.h"
 #include "command/events.h"
 #include "command/types/collection.h"
-#include "keyspace/stream/group.h"
-#include "protocol/resp_writer.h"
+#include "model/keyspace/stream/group.h"
 
 #define STREAM_COMMAND COLLECTION_COMMAND(SECTION_STREAM, OBJECT_TYPE_STREAM, LEVEL_STREAMS)
 #define STREAM_BAD_ID "ERR Invalid stream ID specified as stream command argument"

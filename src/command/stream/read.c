@@ -1,8 +1,8 @@
 #include "command/stream/read.h"
 
 #include "base/mem.h"
+#include "base/protocol/resp_reply.h"
 #include "command/stream/access.h"
-#include "protocol/resp_reply.h"
 
 /* STREAMS must be among the first arguments, because finding each key passes over those before. */
 #define OPTION_ARGUMENTS_MAX 32u

@@ -2,7 +2,7 @@
 #ifndef COMMAND_STREAM_REFERENCES_H
 #define COMMAND_STREAM_REFERENCES_H
 
-#include "keyspace/stream/group.h"
+#include "model/keyspace/stream/group.h"
 
 enum references {
     REFERENCES_UNSAID, /* works like KEEP */

@@ -1,7 +1,7 @@
 #include "command/types/awaited.h"
 
-#include "keyspace/stream/group.h"
-#include "keyspace/type.h"
+#include "model/keyspace/stream/group.h"
+#include "model/keyspace/type.h"
 
 /* ---- names ----------------------------------------------------------------------------------- */
 

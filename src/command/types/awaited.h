@@ -2,7 +2,7 @@
 #ifndef COMMAND_TYPES_AWAITED_H
 #define COMMAND_TYPES_AWAITED_H
 
-#include "keyspace/stream/stream.h"
+#include "model/keyspace/stream/stream.h"
 
 /* This count is enough for all waiters, because they take nothing from each other. */
 #define AWAITED_FOR_ALL UINT64_MAX

@@ -1,8 +1,8 @@
 /* BITFIELD and BITFIELD_RO treat a string as an array of small integers. */
+#include "base/protocol/resp_writer.h"
 #include "command/argument.h"
 #include "command/types/bits.h"
 #include "command/types/string_access.h"
-#include "protocol/resp_writer.h"
 
 static enum command_result bitfield_run(struct command_call *call);
 

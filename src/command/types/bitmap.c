@@ -2,11 +2,11 @@
 #include "base/assert.h"
 #include "base/level.h"
 #include "base/mem.h"
+#include "base/protocol/resp_writer.h"
 #include "command/argument.h"
 #include "command/types/bits.h"
 #include "command/types/string_access.h"
-#include "keyspace/budget.h"
-#include "protocol/resp_writer.h"
+#include "model/keyspace/budget.h"
 
 static enum command_result setbit_run(struct command_call *call);
 static enum command_result getbit_run(struct command_call *call);

@@ -2,11 +2,11 @@
 #include "command/types/blocking.h"
 
 #include "base/assert.h"
+#include "base/protocol/resp_writer.h"
 #include "command/argument.h"
 #include "command/events.h"
 #include "command/types/collection.h"
 #include "command/types/number.h"
-#include "protocol/resp_writer.h"
 
 #define BLOCKING_COMMAND(section, type)                                                            \
     .handler = blocking_run, COLLECTION_COMMAND(section, type, LEVEL_WAITS)

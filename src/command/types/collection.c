@@ -2,11 +2,11 @@
 
 #include <math.h>
 
+#include "base/protocol/resp_writer.h"
 #include "command/argument.h"
 #include "command/types/number.h"
 #include "command/types/string_access.h"
-#include "keyspace/budget.h"
-#include "protocol/resp_writer.h"
+#include "model/keyspace/budget.h"
 
 /* A range of this many items takes more than a step. Its reply starts with this much room. */
 #define LONG_RANGE_ITEMS (WORK_STEP / WORK_ITEM)

@@ -8,8 +8,8 @@
 
 #include "base/level.h"
 #include "command/command.h"
-#include "keyspace/type.h"
-#include "keyspace/zset.h"
+#include "model/keyspace/type.h"
+#include "model/keyspace/zset.h"
 
 /* These are the facts that the table has for every command on a collection. */
 #define COLLECTION_COMMAND(section, type_, level_)                                                 \

@@ -1,9 +1,9 @@
 /* Commands that choose elements of a hash, a set or a sorted set at random. */
 #include "base/codec.h"
 #include "base/prng.h"
+#include "base/protocol/resp_writer.h"
 #include "command/argument.h"
 #include "command/types/collection.h"
-#include "protocol/resp_writer.h"
 
 static enum command_result choose_run(struct command_call *call);
 

@@ -1,7 +1,7 @@
 /* Commands that pass over a hash, a set or a sorted set by a cursor. */
 #include "command/keys/scan.h"
 #include "command/types/collection.h"
-#include "keyspace/element.h"
+#include "model/keyspace/element.h"
 
 static enum command_result scan_run(struct command_call *call);
 

@@ -1,12 +1,12 @@
 /* Commands that combine several sets or sorted sets: unions, intersections and differences. */
 #include "base/mem.h"
+#include "base/protocol/resp_writer.h"
 #include "command/argument.h"
 #include "command/types/collection.h"
 #include "command/types/number.h"
 #include "command/types/string_access.h"
-#include "keyspace/algebra.h"
-#include "keyspace/set.h"
-#include "protocol/resp_writer.h"
+#include "model/keyspace/algebra.h"
+#include "model/keyspace/set.h"
 
 static enum command_result combine_run(struct command_call *call);
 

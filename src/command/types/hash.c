@@ -1,10 +1,10 @@
 /* Commands on the fields of a hash that a client names. */
-#include "keyspace/hash.h"
+#include "model/keyspace/hash.h"
 
+#include "base/protocol/resp_writer.h"
 #include "command/argument.h"
 #include "command/types/collection.h"
 #include "command/types/number.h"
-#include "protocol/resp_writer.h"
 
 static enum command_result hget_run(struct command_call *call);
 static enum command_result hexists_run(struct command_call *call);

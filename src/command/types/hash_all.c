@@ -1,6 +1,6 @@
 /* Commands on all fields of a hash. */
+#include "base/protocol/resp_writer.h"
 #include "command/types/collection.h"
-#include "protocol/resp_writer.h"
 
 static enum command_result all_run(struct command_call *call);
 

@@ -1,10 +1,10 @@
 /* Commands with a list of FIELDS, most of which read or change when those fields expire. */
+#include "base/protocol/resp_writer.h"
 #include "base/units.h"
 #include "command/argument.h"
 #include "command/events.h"
 #include "command/keys/expiry.h"
 #include "command/types/collection.h"
-#include "protocol/resp_writer.h"
 
 #define FIELDS_COMMAND COLLECTION_COMMAND(SECTION_HASH, OBJECT_TYPE_HASH, LEVEL_FIELD_EXPIRY)
 #define FIELDS_COMPLEXITY "O(N) where N is the number of specified fields"

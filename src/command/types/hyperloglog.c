@@ -1,9 +1,9 @@
 /* The HyperLogLog commands. They work on strings in the format of keyspace/hyperloglog.h. */
-#include "keyspace/hyperloglog.h"
+#include "model/keyspace/hyperloglog.h"
 
+#include "base/protocol/resp_writer.h"
 #include "command/types/collection.h"
 #include "command/types/string_access.h"
-#include "protocol/resp_writer.h"
 
 #define FOREIGN_ERROR "WRONGTYPE Key is not a valid HyperLogLog string value."
 #define CORRUPT_ERROR "INVALIDOBJ Corrupted HLL object detected"

@@ -1,9 +1,9 @@
 /* LCS: the longest common subsequence of two strings. */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/protocol/resp_writer.h"
 #include "command/argument.h"
 #include "command/types/bits.h"
-#include "protocol/resp_writer.h"
 
 static enum command_result lcs_run(struct command_call *call);
 

@@ -1,9 +1,9 @@
 /* Commands that find the elements of a list by index or by value. */
-#include "keyspace/list.h"
+#include "model/keyspace/list.h"
 
+#include "base/protocol/resp_writer.h"
 #include "command/argument.h"
 #include "command/types/collection.h"
-#include "protocol/resp_writer.h"
 
 static enum command_result lindex_run(struct command_call *call);
 static enum command_result lset_run(struct command_call *call);

@@ -1,8 +1,8 @@
 /* Commands that push, pop and move elements at the ends of lists. */
+#include "base/protocol/resp_writer.h"
 #include "command/argument.h"
 #include "command/types/collection.h"
-#include "keyspace/list.h"
-#include "protocol/resp_writer.h"
+#include "model/keyspace/list.h"
 
 static enum command_result push_run(struct command_call *call);
 static enum command_result pop_run(struct command_call *call);

@@ -7,9 +7,9 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/protocol/resp_writer.h"
 #include "command/argument.h"
 #include "command/types/string_access.h"
-#include "protocol/resp_writer.h"
 
 static enum command_result incr_run(struct command_call *call);
 static enum command_result decr_run(struct command_call *call);

@@ -1,10 +1,10 @@
 /* Commands on the members of one set, and SMOVE. */
-#include "keyspace/set.h"
+#include "model/keyspace/set.h"
 
 #include "base/prng.h"
+#include "base/protocol/resp_writer.h"
 #include "command/argument.h"
 #include "command/types/collection.h"
-#include "protocol/resp_writer.h"
 
 static enum command_result sismember_run(struct command_call *call);
 static enum command_result smembers_run(struct command_call *call);

@@ -2,12 +2,12 @@
  * SORT and SORT_RO. With BY or GET they read keys that follow from the elements, and so run at the
  * gateway, which fetches what a run has missed and starts another.
  */
+#include "base/protocol/resp_writer.h"
 #include "command/argument.h"
 #include "command/types/collection.h"
 #include "command/types/number.h"
 #include "command/types/sort_pattern.h"
 #include "command/types/string_access.h"
-#include "protocol/resp_writer.h"
 
 static enum command_result sort_run(struct command_call *call);
 

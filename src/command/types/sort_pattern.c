@@ -1,7 +1,7 @@
 #include "command/types/sort_pattern.h"
 
-#include "evict/recency.h"
-#include "keyspace/hash.h"
+#include "model/evict/recency.h"
+#include "model/keyspace/hash.h"
 
 /* Redis searches a pattern as a C string. Nothing beyond the length of a key could name one. */
 static struct bytes searched(struct bytes text)

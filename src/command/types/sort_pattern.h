@@ -6,8 +6,8 @@
 #define COMMAND_TYPES_SORT_PATTERN_H
 
 #include "command/command.h"
-#include "keyspace/string.h"
-#include "keyspace/worktable.h"
+#include "model/keyspace/string.h"
+#include "model/keyspace/worktable.h"
 
 struct sort_patterns {
     /* private */

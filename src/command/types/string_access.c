@@ -1,8 +1,8 @@
 #include "command/types/string_access.h"
 
 #include "base/assert.h"
-#include "keyspace/budget.h"
-#include "protocol/resp_writer.h"
+#include "base/protocol/resp_writer.h"
+#include "model/keyspace/budget.h"
 
 /* Converts the result of view_get into the result of string_get. */
 static bool take(struct command_call *call,

@@ -10,8 +10,8 @@
 
 #include "base/assert.h"
 #include "base/level.h"
+#include "base/protocol/resp_writer.h"
 #include "command/types/string_access.h"
-#include "protocol/resp_writer.h"
 
 #define DIGEST_DIGITS 16u
 

@@ -5,9 +5,9 @@
 #include "base/assert.h"
 #include "base/level.h"
 #include "base/mem.h"
+#include "base/protocol/resp_writer.h"
 #include "command/types/set_options.h"
 #include "command/types/string_access.h"
-#include "protocol/resp_writer.h"
 
 static enum command_result mget_run(struct command_call *call);
 static enum command_result mset_run(struct command_call *call);

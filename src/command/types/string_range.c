@@ -1,7 +1,7 @@
 /* Commands on parts of strings: APPEND, GETRANGE, SUBSTR, SETRANGE and STRLEN. */
+#include "base/protocol/resp_writer.h"
 #include "command/argument.h"
 #include "command/types/string_access.h"
-#include "protocol/resp_writer.h"
 
 static enum command_result append_run(struct command_call *call);
 static enum command_result strlen_run(struct command_call *call);

@@ -1,9 +1,9 @@
 /* SET, and the older commands that each equal SET with certain options. */
 #include "base/assert.h"
 #include "base/level.h"
+#include "base/protocol/resp_writer.h"
 #include "command/types/string_access.h"
 #include "command/types/string_compare.h"
-#include "protocol/resp_writer.h"
 
 static enum command_result set_run(struct command_call *call);
 static enum command_result setex_run(struct command_call *call);

@@ -1,8 +1,8 @@
 /* Commands on the members of a sorted set that a client names. */
+#include "base/protocol/resp_writer.h"
 #include "command/argument.h"
 #include "command/types/collection.h"
 #include "command/types/number.h"
-#include "protocol/resp_writer.h"
 
 static enum command_result zscore_run(struct command_call *call);
 static enum command_result zrank_run(struct command_call *call);

@@ -1,8 +1,8 @@
 /* Commands on a range of a sorted set. Whatever its ends are given by, it becomes one of ranks. */
+#include "base/protocol/resp_writer.h"
 #include "command/argument.h"
 #include "command/types/collection.h"
 #include "command/types/number.h"
-#include "protocol/resp_writer.h"
 
 static enum command_result zrange_run(struct command_call *call);
 static enum command_result zrangestore_run(struct command_call *call);

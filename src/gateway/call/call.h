@@ -6,8 +6,8 @@
 #ifndef GATEWAY_CALL_CALL_H
 #define GATEWAY_CALL_CALL_H
 
+#include "base/protocol/resp_reply.h"
 #include "gateway/router/router.h"
-#include "protocol/resp_reply.h"
 
 #define CALL_ARGS_MAX 4u
 

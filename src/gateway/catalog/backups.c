@@ -4,12 +4,12 @@
  */
 #include <inttypes.h>
 
-#include "audit/log.h"
 #include "base/level.h"
+#include "base/protocol/error_texts.h"
 #include "command/admin/cluster.h"
 #include "gateway/catalog/internal.h"
-#include "protocol/error_texts.h"
-#include "snapshot/cuts.h"
+#include "security/audit/log.h"
+#include "shard/snapshot/cuts.h"
 
 /* The nodes get so long to shrink their write buffers. A slower one only takes longer to freeze. */
 #define READY_US (3u * SECOND_US)

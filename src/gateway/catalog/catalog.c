@@ -1,8 +1,8 @@
 /* This file runs the routines that prepare commands, and lets them wait. */
+#include "base/env/shares.h"
 #include "base/mem.h"
 #include "base/units.h"
 #include "command/admin/cluster.h"
-#include "env/shares.h"
 #include "gateway/catalog/internal.h"
 
 #define STEP_PAUSE_MS 1u

@@ -7,10 +7,10 @@
 #ifndef GATEWAY_CATALOG_CATALOG_H
 #define GATEWAY_CATALOG_CATALOG_H
 
-#include "acl/acl.h"
 #include "command/script/script.h"
-#include "evict/settings.h"
 #include "gateway/router/router.h"
+#include "model/evict/settings.h"
+#include "security/acl/acl.h"
 
 struct catalog;
 struct loading_state;

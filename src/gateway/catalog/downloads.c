@@ -16,8 +16,8 @@
 #include "base/mem.h"
 #include "base/units.h"
 #include "gateway/catalog/internal.h"
-#include "snapshot/cuts.h"
-#include "snapshot/flow.h"
+#include "shard/snapshot/cuts.h"
+#include "shard/snapshot/flow.h"
 
 /* A section's first chunk takes two round trips, which the sections before it have to cover. */
 #define SECTIONS_OPEN 4u

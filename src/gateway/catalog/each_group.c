@@ -1,7 +1,7 @@
 /* A routine that asked one group after the other would take a round trip or two for each. */
 #include "base/mem.h"
-#include "format/cut_message.h"
 #include "gateway/catalog/internal.h"
+#include "model/format/cut_message.h"
 
 #define CALLS_MAX 256u
 

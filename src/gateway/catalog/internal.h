@@ -3,16 +3,16 @@
 #define GATEWAY_CATALOG_INTERNAL_H
 
 #include "base/fiber.h"
-#include "format/cut_message.h"
-#include "format/loading.h"
+#include "base/protocol/resp_writer.h"
 #include "gateway/call/call.h"
 #include "gateway/catalog/catalog.h"
 #include "gateway/catalog/libraries.h"
 #include "gateway/catalog/records.h"
 #include "gateway/catalog/texts.h"
-#include "peer/channel.h"
-#include "protocol/resp_writer.h"
-#include "recovery/message.h"
+#include "model/format/cut_message.h"
+#include "model/format/loading.h"
+#include "planning/recovery/message.h"
+#include "replication/peer/channel.h"
 
 /* These are the node's options for maxmemory, on their way to the cluster (EVICT-5). */
 struct limit_options {

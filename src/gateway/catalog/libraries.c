@@ -3,7 +3,7 @@
 #include <ctype.h>
 
 #include "base/codec.h"
-#include "protocol/resp_writer.h"
+#include "base/protocol/resp_writer.h"
 
 /* The first field of a function has its enum sandbox_flags, and whether it has a description. */
 #define FACTS_BYTES 2u

@@ -1,8 +1,8 @@
 /*
  * This module holds a set of libraries with an index of their functions. The set's bytes are what
  * the metadata group stores (docs/internals/disk-format.md; golden bytes in
- * tests/unit/catalog/test_libraries.c). It also has what each library has registered, so that no
- * node needs to run Lua in order to read it.
+ * tests/unit/gateway/catalog/test_libraries.c). It also has what each library has registered, so
+ * that no node needs to run Lua in order to read it.
  */
 #ifndef GATEWAY_CATALOG_LIBRARIES_H
 #define GATEWAY_CATALOG_LIBRARIES_H
@@ -10,7 +10,7 @@
 #include "base/omap.h"
 #include "base/shared.h"
 #include "base/status.h"
-#include "sandbox/sandbox.h"
+#include "command/sandbox/sandbox.h"
 
 #define LIBRARIES_FORMAT 1u /* the first byte of the stored form */
 /* This first byte also says that each later change is announced (revocation.c). */

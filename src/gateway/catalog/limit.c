@@ -6,13 +6,13 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "audit/log.h"
+#include "base/config/database_list.h"
 #include "base/level.h"
 #include "command/admin/cluster.h"
 #include "command/admin/config.h"
-#include "config/database_list.h"
-#include "format/loading.h"
 #include "gateway/catalog/internal.h"
+#include "model/format/loading.h"
+#include "security/audit/log.h"
 
 /* This hash of the metadata group maps each node's number to the options of its last start. */
 #define OPTIONS_KEY "maxmemory"

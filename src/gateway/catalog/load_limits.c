@@ -4,11 +4,11 @@
  */
 #include <inttypes.h>
 
-#include "doctor/health.h"
-#include "env/shares.h"
-#include "evict/disk_limit.h"
+#include "base/env/shares.h"
 #include "gateway/catalog/phases.h"
-#include "placement/map.h"
+#include "model/evict/disk_limit.h"
+#include "planning/doctor/health.h"
+#include "planning/placement/map.h"
 
 enum disk_measure {
     DISK_CAPACITY,

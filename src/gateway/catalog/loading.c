@@ -2,15 +2,15 @@
  * This file carries out DOUGONG LOAD. A command only has the metadata group decide on a phase
  * (format/loading.h), and leaves the rest to phases.c.
  */
-#include "format/loading.h"
+#include "model/format/loading.h"
 
 #include <inttypes.h>
 
-#include "acl/restored.h"
 #include "base/level.h"
+#include "base/protocol/error_texts.h"
 #include "gateway/catalog/phases.h"
-#include "placement/map.h"
-#include "protocol/error_texts.h"
+#include "planning/placement/map.h"
+#include "security/acl/restored.h"
 
 #define IS_STANDBY "the cluster is a standby, which `dougong restore --promote` opens"
 #define CLOSER_PAUSE_MS 200u

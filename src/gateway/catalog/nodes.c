@@ -1,10 +1,10 @@
 /* This file carries out DOUGONG DRAIN, REMOVE, PREFER, COPIES and SPLIT, which change the map. */
 #include "base/level.h"
+#include "base/protocol/error_texts.h"
 #include "gateway/catalog/internal.h"
-#include "placement/map_edit.h"
-#include "placement/planner.h"
-#include "placement/redundancy.h"
-#include "protocol/error_texts.h"
+#include "planning/placement/map_edit.h"
+#include "planning/placement/planner.h"
+#include "planning/placement/redundancy.h"
 
 /* The first map is stored just after the cluster has reached its level. */
 #define FIRST_MAP_PAUSE_MS 50u

@@ -5,8 +5,8 @@
  */
 #include "base/codec.h"
 #include "base/level.h"
-#include "format/cut_message.h"
 #include "gateway/catalog/internal.h"
+#include "model/format/cut_message.h"
 
 /* A node that has not answered in this time counts as saying no. */
 #define ANSWER_MS 500u

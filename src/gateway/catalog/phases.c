@@ -7,7 +7,7 @@
 #include <inttypes.h>
 
 #include "base/level.h"
-#include "format/cut_message.h"
+#include "model/format/cut_message.h"
 
 #define RETRY_PAUSE_MS 10u
 /* The gateway that has begun a phase has this long before another node helps it. */

@@ -4,11 +4,11 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "acl/patches.h"
 #include "base/level.h"
-#include "format/txn_message.h"
+#include "base/protocol/error_texts.h"
 #include "gateway/catalog/phases.h"
-#include "protocol/error_texts.h"
+#include "model/format/txn_message.h"
+#include "security/acl/patches.h"
 
 /* A piece of the scripts ends with the scan that reaches one of these. */
 #define PIECE_BYTES ((size_t)256 * KIB)

@@ -5,7 +5,7 @@
 #ifndef GATEWAY_CATALOG_RECORDS_H
 #define GATEWAY_CATALOG_RECORDS_H
 
-#include "format/backup_record.h"
+#include "model/format/backup_record.h"
 
 /* This hash maps digests to what SCRIPT LOAD has stored. Each value is a SCRIPT record's bytes. */
 #define CATALOG_KEY_SCRIPTS "scripts"

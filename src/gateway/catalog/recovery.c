@@ -1,16 +1,17 @@
 /*
- * This file carries out DOUGONG RECOVER (src/recovery/README.md). Each call surveys the survivors,
- * and takes the first step of `steps` that is not done. It keeps nothing, so any node can go on.
+ * This file carries out DOUGONG RECOVER (src/planning/recovery/README.md). Each call surveys the
+ * survivors, and takes the first step of `steps` that is not done. It keeps nothing, so any node
+ * can go on.
  */
 #include <inttypes.h>
 
+#include "base/config/address.h"
 #include "base/mem.h"
-#include "config/address.h"
-#include "consensus/replica.h"
+#include "base/protocol/error_texts.h"
 #include "gateway/catalog/internal.h"
-#include "placement/map_edit.h"
-#include "protocol/error_texts.h"
-#include "recovery/plan.h"
+#include "planning/placement/map_edit.h"
+#include "planning/recovery/plan.h"
+#include "replication/consensus/replica.h"
 
 /* Commands that the lost nodes have seen should time out first, unless that takes longer. */
 #define SILENCE_MS_MAX 60000u

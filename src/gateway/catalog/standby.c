@@ -6,9 +6,9 @@
 #include <stdio.h>
 
 #include "base/level.h"
+#include "base/protocol/error_texts.h"
 #include "gateway/catalog/phases.h"
-#include "placement/map.h"
-#include "protocol/error_texts.h"
+#include "planning/placement/map.h"
 
 /* The names of these fields of STAGED_KEY end with the number of their attempt. */
 #define FIELD_USERS "users"

@@ -1,8 +1,8 @@
 /* These commands let two clusters change roles, and show whether a source has lost a moment. */
 #include "base/level.h"
-#include "format/ancestry.h"
 #include "gateway/catalog/phases.h"
-#include "placement/map.h"
+#include "model/format/ancestry.h"
+#include "planning/placement/map.h"
 
 /* Here a standby keeps the manifest of a moment that it has reached. Only tools read it. */
 #define BASE_KEY "base"

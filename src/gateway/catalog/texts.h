@@ -5,7 +5,7 @@
 #include "base/list.h"
 #include "base/omap.h"
 #include "base/status.h"
-#include "sandbox/sandbox.h"
+#include "command/sandbox/sandbox.h"
 
 struct texts {
     struct omap by_digest; /* at most LIMIT_SCRIPT_TEXTS, of bytes_max together */

@@ -1,14 +1,14 @@
 /* This file changes the users, which are a series in the metadata group. */
-#include "acl/digest_md5.h"
-#include "acl/patches.h"
-#include "acl/restored.h"
-#include "acl/rules.h"
 #include "base/endian.h"
 #include "base/level.h"
 #include "base/scan.h"
 #include "command/admin/tree_rights.h"
-#include "format/loading.h"
 #include "gateway/catalog/internal.h"
+#include "model/format/loading.h"
+#include "security/acl/digest_md5.h"
+#include "security/acl/patches.h"
+#include "security/acl/restored.h"
+#include "security/acl/rules.h"
 
 /* Changes of one node take turns under this name, so that they do not undo each other's work. */
 #define CHANGE_CLAIM "change of users"

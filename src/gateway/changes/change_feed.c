@@ -1,7 +1,7 @@
 /* This file has the lifecycles of the feed and of its readers. */
 #include "base/mem.h"
+#include "base/protocol/resp_writer.h"
 #include "gateway/changes/internal.h"
-#include "protocol/resp_writer.h"
 
 /* A turn goes on with no more readers once they have taken so many changes, or asked as often. */
 #define TURN_WORK 8192u

@@ -2,8 +2,8 @@
  * While writes never pause, no round proves a position whole. The node then takes a cut for all its
  * readers, and each reads exactly up to that (FEED-4).
  */
-#include "format/cut_message.h"
 #include "gateway/changes/internal.h"
+#include "model/format/cut_message.h"
 
 /* A cut holds writes up for some round trips, so this time passes between two of one node. */
 #define GAP_MS 1000u

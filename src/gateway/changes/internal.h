@@ -8,7 +8,7 @@
 #include "gateway/call/call.h"
 #include "gateway/changes/change_feed.h"
 #include "gateway/changes/position.h"
-#include "notify/notify.h"
+#include "messaging/notify/notify.h"
 
 /* A reader that cannot go on looks again after this time. */
 #define FEED_RETRY_MS 50u

@@ -2,7 +2,7 @@
 #ifndef GATEWAY_CHANGES_POSITION_H
 #define GATEWAY_CHANGES_POSITION_H
 
-#include "format/history_message.h"
+#include "model/format/history_message.h"
 
 /* These checksums say under which rights a position was given out (FEED-9). */
 struct feed_scope {

@@ -1,7 +1,7 @@
 /* After each round, this file decides whether a reader answers, asks again, or waits. */
-#include "acl/acl.h"
+#include "base/protocol/resp_writer.h"
 #include "gateway/changes/internal.h"
-#include "protocol/resp_writer.h"
+#include "security/acl/acl.h"
 
 /* After so many rounds that have brought changes, only a cut is likely to give a whole position. */
 #define RESTLESS_ROUNDS_MAX 3u

@@ -4,10 +4,10 @@
 
 #include "base/crc.h"
 #include "base/level.h"
+#include "base/protocol/resp_writer.h"
 #include "command/rights.h"
 #include "gateway/changes/internal.h"
-#include "keyspace/type.h"
-#include "protocol/resp_writer.h"
+#include "model/keyspace/type.h"
 
 #define REPLY_FIELDS 4u
 #define CHANGE_FIELDS 6u

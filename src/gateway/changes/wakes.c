@@ -1,10 +1,11 @@
 /*
- * This file tells blocked readers which groups to ask again. It listens to src/notify, whose
- * changes are only hints here: one that is lost or needless costs time, and nothing else (FEED-7).
+ * This file tells blocked readers which groups to ask again. It listens to src/messaging/notify,
+ * whose changes are only hints here: one that is lost or needless costs time, and nothing else
+ * (FEED-7).
  */
 #include "base/mem.h"
-#include "data/group_set.h"
 #include "gateway/changes/internal.h"
+#include "model/data/group_set.h"
 
 /* The node listens for this long after its last reader, whose client is likely to come again. */
 #define LINGER_MS 5000u

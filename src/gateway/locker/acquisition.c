@@ -15,9 +15,9 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/protocol/resp_writer.h"
 #include "gateway/locker/internal.h"
-#include "lock/notice.h"
-#include "protocol/resp_writer.h"
+#include "model/lock/notice.h"
 
 /* Once the time is up, an acquisition whose claims keep lapsing starts again only this often. */
 #define LATE_RETREATS_MAX 1u

@@ -3,10 +3,10 @@
  * then all the groups that the root names at once, and then those that they name (SPLIT-14). A list
  * goes through the groups in the order of their slots.
  */
+#include "base/protocol/resp_writer.h"
 #include "command/keys/scan.h"
-#include "data/slot.h"
 #include "gateway/locker/internal.h"
-#include "protocol/resp_writer.h"
+#include "model/data/slot.h"
 
 /* A session has one lease in each group, and lists may name one more there that has ended. */
 #define PARTS_MAX (2u * LIMIT_GROUPS)

@@ -2,8 +2,8 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/mem.h"
-#include "data/slot.h"
 #include "gateway/locker/internal.h"
+#include "model/data/slot.h"
 
 #define SCRATCH_BYTES_KEPT (16u * KIB)
 /* A renewal that names a shorter TTL never waits for others. */

@@ -7,7 +7,7 @@
 
 #include "command/locks.h"
 #include "gateway/router/router.h"
-#include "wait/waits.h"
+#include "messaging/wait/waits.h"
 
 /* A gateway looks at its waiters this often, which keeps their places (LOCK_PLACE_MS). */
 #define LOCKER_TICK_MS 1000u
@@ -70,7 +70,8 @@ void locker_pass_times(struct locker *l, uint32_t group, uint64_t term, struct b
 /* Returns true while a request to a group is under way, also one that no client waits for. */
 bool locker_is_busy(const struct locker *l);
 
-/* ---- what waiters register for (src/wait) ---------------------------------------------------- */
+/* ---- what waiters register for (src/messaging/wait)
+ * ---------------------------------------------------- */
 
 #define LOCKER_WAIT_NAME_BYTES 13u
 

@@ -15,9 +15,9 @@
  */
 #include "base/assert.h"
 #include "base/mem.h"
-#include "format/script_message.h"
+#include "base/protocol/resp_writer.h"
 #include "gateway/router/internal.h"
-#include "protocol/resp_writer.h"
+#include "model/format/script_message.h"
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
 

@@ -3,11 +3,11 @@
  * group (ROUTER-9). Whatever passes reaches a shard and its log, so nothing is taken on trust.
  */
 #include "base/endian.h"
-#include "data/slot.h"
-#include "format/script_message.h"
 #include "gateway/router/internal.h"
-#include "keyspace/effects.h"
-#include "notify/event.h"
+#include "messaging/notify/event.h"
+#include "model/data/slot.h"
+#include "model/format/script_message.h"
+#include "model/keyspace/effects.h"
 
 static bool is_script(const struct command *command)
 {

@@ -7,11 +7,11 @@
  * a group that is in trouble, and only the next call fails.
  */
 #include "base/mem.h"
+#include "base/protocol/resp_reply.h"
+#include "base/protocol/resp_writer.h"
 #include "command/argument.h"
-#include "data/slot.h"
 #include "gateway/router/internal.h"
-#include "protocol/resp_reply.h"
-#include "protocol/resp_writer.h"
+#include "model/data/slot.h"
 
 /* Deleted or uncached rows may cut so many steps short before a step's worth of COUNT is gone. */
 #define SHORT_STEPS 4u

@@ -1,7 +1,7 @@
 /* A command for all groups gets a subrequest, a part, for each. Their replies are merged. */
 #include "base/assert.h"
+#include "base/protocol/resp_writer.h"
 #include "gateway/router/internal.h"
-#include "protocol/resp_writer.h"
 
 void router_fan_out(struct router *r, struct router_request *request)
 {

@@ -1,8 +1,8 @@
 #include "gateway/router/forward_message.h"
 
 #include "base/assert.h"
-#include "peer/message_kind.h"
-#include "protocol/resp_reply.h"
+#include "base/protocol/resp_reply.h"
+#include "replication/peer/message_kind.h"
 
 /* These flags share a word with the group of a batch. */
 #define WANTS_VERSIONS (1u << 31)

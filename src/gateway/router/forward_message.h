@@ -1,6 +1,6 @@
 /*
  * This is the wire format of forwarded commands and their replies (docs/internals/protocol.md;
- * golden bytes in tests/unit/router/test_forward_message.c). A message carries many request
+ * golden bytes in tests/unit/gateway/router/test_forward_message.c). A message carries many request
  * batches, each with the commands of one run. A node that refuses a command also refuses the rest
  * of its batch.
  */

@@ -3,8 +3,8 @@
  * is gone. A command counts as refused only if it is certainly in no log (DUP-6).
  */
 #include "base/assert.h"
+#include "base/protocol/resp_writer.h"
 #include "gateway/router/internal.h"
-#include "protocol/resp_writer.h"
 
 void router_leave_batch(struct router *r, struct router_subrequest *t)
 {

@@ -3,9 +3,9 @@
 #define GATEWAY_ROUTER_INTERNAL_H
 
 #include "base/level.h"
-#include "data/slot_set.h"
 #include "gateway/router/forward_message.h"
 #include "gateway/router/round.h"
+#include "model/data/slot_set.h"
 
 /* While requests wait, deadlines, back-offs and resends are checked at this interval. */
 #define ROUTER_TICK_MS 20u

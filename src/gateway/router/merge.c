@@ -1,9 +1,9 @@
 /* This file reads and merges the replies of several groups to one command, also for transactions.
  */
-#include "data/slot_set.h"
+#include "base/protocol/resp_reply.h"
+#include "base/protocol/resp_writer.h"
 #include "gateway/router/router.h"
-#include "protocol/resp_reply.h"
-#include "protocol/resp_writer.h"
+#include "model/data/slot_set.h"
 
 static bool merge_sum(const struct bytes *replies, uint32_t count, struct buf *out)
 {

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "protocol/error_texts.h"
+#include "base/protocol/error_texts.h"
 
 static const struct {
     const char *start;

@@ -2,10 +2,10 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "format/zk_message.h"
+#include "base/protocol/resp_writer.h"
 #include "gateway/router/internal.h"
-#include "peer/message_kind.h"
-#include "protocol/resp_writer.h"
+#include "model/format/zk_message.h"
+#include "replication/peer/message_kind.h"
 
 static void on_tick(struct env_timer *timer);
 

@@ -14,13 +14,13 @@
 #ifndef GATEWAY_ROUTER_ROUTER_H
 #define GATEWAY_ROUTER_ROUTER_H
 
+#include "base/env/env.h"
 #include "base/stat.h"
 #include "command/command.h"
 #include "command/keys/scan.h"
-#include "data/slot_table.h"
-#include "env/env.h"
 #include "gateway/router/reply_kind.h"
-#include "peer/peers.h"
+#include "model/data/slot_table.h"
+#include "replication/peer/peers.h"
 #include "shard/shard.h"
 
 #define ROUTER_REQUEST_TIMEOUT_MS_DEFAULT 5000u

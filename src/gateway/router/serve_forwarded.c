@@ -3,10 +3,10 @@
  * shard only if it passes the checks in check_forwarded.c.
  */
 #include "base/assert.h"
+#include "base/env/shares.h"
 #include "base/mem.h"
-#include "env/shares.h"
+#include "base/protocol/resp_writer.h"
 #include "gateway/router/internal.h"
-#include "protocol/resp_writer.h"
 
 /* This tracks one forwarded command while a local shard has it. */
 struct served {

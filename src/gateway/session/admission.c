@@ -4,11 +4,11 @@
  */
 #include "base/crc.h"
 #include "base/mem.h"
+#include "base/protocol/resp_writer.h"
 #include "command/admin/login.h"
 #include "command/rights.h"
 #include "gateway/session/foreign.h"
 #include "gateway/session/internal.h"
-#include "protocol/resp_writer.h"
 
 static struct bytes rights_of(const struct session *session)
 {

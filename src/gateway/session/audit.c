@@ -10,9 +10,9 @@
 #include "command/admin/disclosure.h"
 #include "command/admin/login.h"
 #include "command/monitor_text.h"
-#include "format/cut_message.h"
 #include "gateway/session/internal.h"
-#include "znode/import.h"
+#include "model/format/cut_message.h"
+#include "model/znode/import.h"
 
 /* A line of the log has room for this, and then for one more argument. */
 #define LINE_BYTES 400u

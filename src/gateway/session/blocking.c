@@ -22,14 +22,14 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/protocol/resp_reply.h"
+#include "base/protocol/resp_writer.h"
 #include "base/units.h"
 #include "command/stream/read.h"
 #include "command/types/awaited.h"
-#include "data/slot.h"
 #include "gateway/session/internal.h"
 #include "gateway/txn/vote/absence.h"
-#include "protocol/resp_reply.h"
-#include "protocol/resp_writer.h"
+#include "model/data/slot.h"
 
 /* After so many narrow pops in vain, a transaction over all keys follows, which cannot starve. */
 #define NARROW_POPS_MAX 12u

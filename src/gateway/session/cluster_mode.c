@@ -3,8 +3,8 @@
 
 #include "base/mem.h"
 #include "command/pubsub.h"
-#include "data/topology.h"
 #include "gateway/session/internal.h"
+#include "model/data/topology.h"
 
 /* A connection is redirected for at most one further slot in this time. */
 #define REDIRECT_US ((uint64_t)SECOND_US)

@@ -14,9 +14,9 @@
  * There is one exception. What the catalog has begun may have had its effect, so it is not admitted
  * a second time. Commands start in order but may end in any, and reply.c puts their replies back.
  */
-#include "acl/rights.h"
 #include "base/assert.h"
 #include "base/level.h"
+#include "base/protocol/resp_writer.h"
 #include "base/units.h"
 #include "command/admin/admin.h"
 #include "command/admin/client_tracking.h"
@@ -27,7 +27,7 @@
 #include "command/uses.h"
 #include "gateway/session/internal.h"
 #include "gateway/txn/standby.h"
-#include "protocol/resp_writer.h"
+#include "security/acl/rights.h"
 
 /* Starting a command takes about this many steps, and so many more for each argument. */
 #define COMMAND_STEPS 200u

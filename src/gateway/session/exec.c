@@ -1,11 +1,11 @@
 /* This file hands a connection's EXEC and WATCH to src/gateway/txn. */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/protocol/error_texts.h"
+#include "base/protocol/resp_reply.h"
+#include "base/protocol/resp_writer.h"
 #include "gateway/session/failures.h"
 #include "gateway/session/internal.h"
-#include "protocol/error_texts.h"
-#include "protocol/resp_reply.h"
-#include "protocol/resp_writer.h"
 
 struct session_exec {
     struct txn_request request;

@@ -2,7 +2,7 @@
 #ifndef GATEWAY_SESSION_FAILURES_H
 #define GATEWAY_SESSION_FAILURES_H
 
-#include "doctor/failures.h"
+#include "planning/doctor/failures.h"
 
 struct command;
 struct server;

@@ -5,10 +5,10 @@
 #ifndef GATEWAY_SESSION_FOREIGN_H
 #define GATEWAY_SESSION_FOREIGN_H
 
-#include "acl/digest_md5.h"
 #include "command/admin/login.h"
 #include "command/admin/tree_rights.h"
 #include "gateway/session/session.h"
+#include "security/acl/digest_md5.h"
 
 /* Waits, for at most the request timeout, until the node has the level and current users. */
 enum admission session_await_cluster(struct session *session, unsigned level);

@@ -1,11 +1,11 @@
 #include "gateway/session/inquiry.h"
 
-#include "acl/rights.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/protocol/resp_writer.h"
 #include "command/rights.h"
 #include "gateway/session/internal.h"
-#include "protocol/resp_writer.h"
+#include "security/acl/rights.h"
 
 #define LOGIN_ARGS_MAX 5u
 

@@ -3,17 +3,18 @@
 #define GATEWAY_SESSION_INTERNAL_H
 
 #include "base/endian.h"
+#include "base/protocol/error_texts.h"
 #include "command/admin/client_audit.h"
 #include "command/admin/login.h"
 #include "command/rights.h"
 #include "gateway/session/session.h"
-#include "protocol/error_texts.h"
 
 #define REPLY_BYTES_KEPT 256u
 /* An unanswered command is charged this overhead: its request and a small reply. */
 #define REQUEST_BYTES (sizeof(struct session_request) + REPLY_BYTES_KEPT)
 
-/* Work is counted in the steps of src/pubsub. A turn starts no command after this many. */
+/* Work is counted in the steps of src/messaging/pubsub. A turn starts no command after this many.
+ */
 #define SERVER_TURN_STEPS 2000000u
 
 static inline struct session *session_of(struct list *link)

@@ -7,9 +7,9 @@
  * have to wait until the node's copy of the users is current (ACL-2), and one on data until the
  * node knows the time (CLOCK-2).
  */
+#include "base/protocol/resp_writer.h"
 #include "command/admin/config.h"
 #include "gateway/session/internal.h"
-#include "protocol/resp_writer.h"
 
 /* A node has learned the level within this time after its start, unless others are down. */
 #define YOUNG_MS 3000u

@@ -1,7 +1,7 @@
 /* This file hands a connection's commands about named locks to the locker, and pushes notices. */
+#include "base/protocol/resp_writer.h"
 #include "gateway/session/foreign.h"
 #include "gateway/session/internal.h"
-#include "protocol/resp_writer.h"
 
 /* The connections of a user who is off stay, as in Redis, but its sessions run out. */
 static bool may_keep_session(struct session_request *r, const struct lock_request *request)

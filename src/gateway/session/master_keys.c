@@ -5,9 +5,9 @@
 #include "base/codec.h"
 #include "base/mem.h"
 #include "command/admin/cluster_mode.h"
-#include "data/pattern_slot.h"
-#include "data/topology.h"
 #include "gateway/session/internal.h"
+#include "model/data/pattern_slot.h"
+#include "model/data/topology.h"
 
 /* A cursor has its tag above the place, and still fits into the 53 bits of a JavaScript number. */
 #define PLACE_END ((uint64_t)SLOT_COUNT << SCAN_CURSOR_SLOT_SHIFT)

@@ -6,9 +6,9 @@
 #include "gateway/session/multi.h"
 
 #include "base/assert.h"
+#include "base/protocol/error_texts.h"
+#include "base/protocol/resp_writer.h"
 #include "gateway/session/internal.h"
-#include "protocol/error_texts.h"
-#include "protocol/resp_writer.h"
 
 /* ---- connection state ------------------------------------------------------------------------ */
 

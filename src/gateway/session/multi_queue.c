@@ -1,8 +1,8 @@
 #include "gateway/session/multi_queue.h"
 
 #include "base/assert.h"
+#include "base/env/shares.h"
 #include "command/script/script.h"
-#include "env/shares.h"
 
 /* This capacity fits a queue that reaches all limits at once. */
 #define QUEUE_BYTES_MAX                                                                            \

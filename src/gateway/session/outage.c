@@ -8,13 +8,13 @@
  */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/protocol/resp_writer.h"
 #include "command/admin/client_tracking.h"
 #include "command/admin/cluster_mode.h"
 #include "command/admin/config.h"
 #include "command/admin/login.h"
 #include "command/rights.h"
 #include "gateway/session/internal.h"
-#include "protocol/resp_writer.h"
 
 /* Nodes that have just come back are connected within this time. */
 #define OUTAGE_WAIT_MS 2000u

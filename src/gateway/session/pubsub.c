@@ -1,15 +1,15 @@
 /*
- * This file connects clients to src/pubsub. It keeps their commands of pub/sub in order, holds the
- * replies until the other nodes know, and puts messages into the output.
+ * This file connects clients to src/messaging/pubsub. It keeps their commands of pub/sub in order,
+ * holds the replies until the other nodes know, and puts messages into the output.
  */
 #include "command/pubsub.h"
 
 #include "base/assert.h"
+#include "base/protocol/resp_writer.h"
 #include "command/admin/cluster_mode.h"
 #include "command/admin/settings.h"
 #include "gateway/session/failures.h"
 #include "gateway/session/internal.h"
-#include "protocol/resp_writer.h"
 
 /*
  * The cost of a message is its bytes plus its steps. A connection publishes no more once this much
@@ -26,7 +26,8 @@ static struct session *session_of_subscriber(struct subscriber *subscriber)
 
 /* ---- order ----------------------------------------------------------------------------------- */
 
-/* What has been given to src/pubsub keeps its order there, so it need not be waited for. */
+/* What has been given to src/messaging/pubsub keeps its order there, so it need not be waited for.
+ */
 bool session_is_in_place(const struct session *session, uint64_t own_requests)
 {
     return session->request_count == session->pubsub.unsettled + own_requests &&

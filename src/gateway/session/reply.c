@@ -4,9 +4,9 @@
 #include "base/prefetch.h"
 #include "base/units.h"
 #include "command/admin/admin.h"
-#include "evict/recency.h"
 #include "gateway/session/failures.h"
 #include "gateway/session/internal.h"
+#include "model/evict/recency.h"
 
 #define FREE_REQUESTS_MAX 4096u
 #define NOTE_BYTES_KEPT 256u

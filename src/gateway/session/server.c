@@ -2,10 +2,10 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/protocol/resp_writer.h"
 #include "command/monitor_text.h"
 #include "gateway/session/failures.h"
 #include "gateway/session/internal.h"
-#include "protocol/resp_writer.h"
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
 

@@ -6,22 +6,22 @@
 #define GATEWAY_SESSION_SERVER_H
 
 #include "base/distinct.h"
+#include "base/env/env.h"
+#include "base/metrics/error_counts.h"
+#include "base/metrics/latency.h"
 #include "base/stat.h"
 #include "command/admin/clients.h"
 #include "command/admin/command_stats.h"
 #include "command/admin/hot_keys.h"
 #include "command/admin/slowlog.h"
 #include "command/command.h"
-#include "data/traffic.h"
-#include "env/env.h"
 #include "gateway/catalog/catalog.h"
 #include "gateway/locker/locker.h"
 #include "gateway/router/router.h"
 #include "gateway/txn/txn.h"
-#include "lock/notice.h"
-#include "metrics/error_counts.h"
-#include "metrics/latency.h"
-#include "wait/waits.h"
+#include "messaging/wait/waits.h"
+#include "model/data/traffic.h"
+#include "model/lock/notice.h"
 
 /* A stop serves on for this long if a blocking pop has been served within this time (NODE-20). */
 #define SERVER_GRACE_MS 500u

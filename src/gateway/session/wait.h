@@ -5,7 +5,7 @@
 #ifndef GATEWAY_SESSION_WAIT_H
 #define GATEWAY_SESSION_WAIT_H
 
-#include "env/env.h"
+#include "base/env/env.h"
 #include "gateway/txn/txn.h"
 
 struct session;

@@ -3,8 +3,8 @@
  * its group. This file writes both forms, and reads the client's commands back from them.
  */
 #include "base/mem.h"
-#include "data/slot.h"
 #include "gateway/txn/internal.h"
+#include "model/data/slot.h"
 
 /* ---- encoding -------------------------------------------------------------------------------- */
 

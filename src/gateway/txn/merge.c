@@ -2,10 +2,10 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/prng.h"
+#include "base/protocol/resp_reply.h"
+#include "base/protocol/resp_writer.h"
 #include "command/keys/scan.h"
 #include "gateway/txn/internal.h"
-#include "protocol/resp_reply.h"
-#include "protocol/resp_writer.h"
 
 /* All walks of one transaction share this state. */
 struct whole_walks {

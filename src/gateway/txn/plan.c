@@ -5,11 +5,11 @@
 #include "base/codec.h"
 #include "base/level.h"
 #include "base/mem.h"
-#include "data/slot.h"
-#include "format/partial_cut.h"
+#include "base/protocol/resp_writer.h"
 #include "gateway/txn/internal.h"
 #include "gateway/txn/standby.h"
-#include "protocol/resp_writer.h"
+#include "model/data/slot.h"
+#include "model/format/partial_cut.h"
 
 /* A write with more arguments than this is a bulk write. */
 #define BULK_ARGUMENTS 262144u

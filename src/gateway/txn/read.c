@@ -4,10 +4,10 @@
  */
 #include "base/assert.h"
 #include "base/endian.h"
+#include "base/env/shares.h"
 #include "base/mem.h"
-#include "env/shares.h"
-#include "format/script_message.h"
 #include "gateway/txn/internal.h"
+#include "model/format/script_message.h"
 
 /* A read is slow once it has used this fraction of the request timeout, and so many round trips. */
 #define SLOW_DIVISOR 16u

@@ -1,7 +1,7 @@
 #include "gateway/txn/standby.h"
 
-#include "format/loading.h"
 #include "gateway/txn/internal.h"
+#include "model/format/loading.h"
 
 /* A load takes deltas long before clients may read, so a replica that lags knows that too. */
 static bool is_on_standby(const struct txn_manager *m)

@@ -25,9 +25,9 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/protocol/resp_writer.h"
 #include "gateway/txn/fetched/large.h"
 #include "gateway/txn/vote/window.h"
-#include "protocol/resp_writer.h"
 
 #define TO(phase) (1u << TXN_PHASE_##phase)
 #define TO_BEGINNING (TO(RESERVING) | TO(READING) | TO(VOTING))

@@ -6,8 +6,8 @@
 #ifndef GATEWAY_TXN_TXN_H
 #define GATEWAY_TXN_TXN_H
 
-#include "format/txn_message.h"
 #include "gateway/router/router.h"
+#include "model/format/txn_message.h"
 
 #define TXN_PARTICIPANTS_MAX LIMIT_GROUPS
 /* Below LEVEL_LARGE, a transaction names at most this many keys, watched ones included. */

@@ -1,6 +1,6 @@
 #include "node/report/blocking.h"
 
-#include "format/loading.h"
+#include "model/format/loading.h"
 #include "node/node_internal.h"
 
 struct blocking_times node_blocking_times(const struct node *node)

@@ -4,14 +4,14 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/protocol/resp_writer.h"
 #include "base/units.h"
-#include "data/slot.h"
+#include "base/version.h"
+#include "model/data/slot.h"
 #include "node/node_internal.h"
 #include "node/report/blocking.h"
-#include "node/version.h"
-#include "placement/moves.h"
-#include "placement/redundancy.h"
-#include "protocol/resp_writer.h"
+#include "planning/placement/moves.h"
+#include "planning/placement/redundancy.h"
 
 static struct cluster_node_list replicas_of(const struct node *node, uint32_t group)
 {

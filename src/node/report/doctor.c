@@ -1,17 +1,17 @@
 #include "node/report/doctor.h"
 
 #include "base/level.h"
+#include "base/protocol/resp_reply.h"
+#include "base/protocol/resp_writer.h"
 #include "base/units.h"
+#include "base/version.h"
 #include "command/rights.h"
-#include "doctor/diagnosis.h"
-#include "format/loading.h"
+#include "model/format/loading.h"
 #include "node/report/blocking.h"
 #include "node/report/readings.h"
-#include "node/version.h"
 #include "node/zookeeper/ensemble.h"
-#include "protocol/resp_reply.h"
-#include "protocol/resp_writer.h"
-#include "tls/tls.h"
+#include "planning/doctor/diagnosis.h"
+#include "security/tls/tls.h"
 
 /* Only writes renew the pace of a disk, so an idle node would show one hiccup for ever. */
 #define PACE_KEPT_US (30 * SECOND_US)

@@ -4,15 +4,15 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "audit/log.h"
 #include "base/redis_id.h"
 #include "base/redis_version.h"
 #include "base/units.h"
-#include "evict/recency.h"
+#include "base/version.h"
+#include "model/evict/recency.h"
 #include "node/report/lines.h"
 #include "node/report/series.h"
-#include "node/version.h"
-#include "placement/moves.h"
+#include "planning/placement/moves.h"
+#include "security/audit/log.h"
 
 #define DAY_SECONDS 86400u
 

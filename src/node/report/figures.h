@@ -2,7 +2,7 @@
 #ifndef NODE_REPORT_FIGURES_H
 #define NODE_REPORT_FIGURES_H
 
-#include "metrics/exposition.h"
+#include "base/metrics/exposition.h"
 #include "node/report/readings.h"
 
 /* This says when INFO has a section. */

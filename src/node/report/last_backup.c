@@ -2,7 +2,7 @@
  * The times of the last backup and of the last delta are keys of the metadata group. A report
  * cannot wait, so it has what this node's replica showed when the row was last in the cache.
  */
-#include "format/cut_message.h"
+#include "model/format/cut_message.h"
 #include "node/node_internal.h"
 
 /* An old look at the last delta would raise a false alarm, so it is repeated unasked. */

@@ -1,7 +1,7 @@
 #include "node/report/metrics.h"
 
+#include "base/protocol/resp_writer.h"
 #include "node/report/figures.h"
-#include "protocol/resp_writer.h"
 
 void node_append_metrics(struct node *node, struct buf *text)
 {

@@ -1,10 +1,10 @@
 #include "node/report/readings.h"
 
 #include "command/admin/cluster.h"
-#include "data/history.h"
-#include "data/topology.h"
-#include "format/zk_message.h"
-#include "front/zookeeper/port.h"
+#include "model/data/history.h"
+#include "model/data/topology.h"
+#include "model/format/zk_message.h"
+#include "ports/front/zookeeper/port.h"
 
 static struct node_process process_of(const struct node *node)
 {

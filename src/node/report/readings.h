@@ -5,10 +5,10 @@
 #ifndef NODE_REPORT_READINGS_H
 #define NODE_REPORT_READINGS_H
 
-#include "gateway/watches/watches.h"
-#include "keyspace/database.h"
+#include "model/keyspace/database.h"
+#include "model/znode/znode.h"
 #include "node/node_internal.h"
-#include "znode/znode.h"
+#include "ports/watches/watches.h"
 
 struct key_readings {
     struct view_counts counts;

@@ -1,9 +1,9 @@
 #include "node/report/series.h"
 
-#include "node/version.h"
-#include "placement/moves.h"
-#include "placement/words.h"
-#include "tls/tls.h"
+#include "base/version.h"
+#include "planning/placement/moves.h"
+#include "planning/placement/words.h"
+#include "security/tls/tls.h"
 
 #define STAGE_PREFIX "stage_"
 

@@ -5,7 +5,7 @@
 #ifndef NODE_REPORT_SERIES_H
 #define NODE_REPORT_SERIES_H
 
-#include "metrics/exposition.h"
+#include "base/metrics/exposition.h"
 #include "node/report/readings.h"
 
 void series_identity(const struct readings *r, struct exposition *e);

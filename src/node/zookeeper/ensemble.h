@@ -3,9 +3,9 @@
 #ifndef NODE_ZOOKEEPER_ENSEMBLE_H
 #define NODE_ZOOKEEPER_ENSEMBLE_H
 
-#include "format/zk_message.h"
-#include "front/zookeeper/port.h"
+#include "model/format/zk_message.h"
 #include "node/node_internal.h"
+#include "ports/front/zookeeper/port.h"
 
 #define ENSEMBLE_TICK_MS 200u
 

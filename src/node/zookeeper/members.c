@@ -5,8 +5,8 @@
  */
 #include <inttypes.h>
 
+#include "base/config/address.h"
 #include "base/units.h"
-#include "config/address.h"
 #include "node/zookeeper/ensemble.h"
 
 /* A replica that has lacked a committed entry for so long is not synced. */

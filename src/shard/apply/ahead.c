@@ -8,7 +8,7 @@
  */
 #include "base/assert.h"
 #include "base/mem.h"
-#include "format/script_message.h"
+#include "model/format/script_message.h"
 #include "shard/apply/parts.h"
 #include "shard/txn/internal.h"
 

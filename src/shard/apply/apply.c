@@ -15,7 +15,7 @@
 #include "base/assert.h"
 #include "base/level.h"
 #include "command/growth.h"
-#include "keyspace/budget.h"
+#include "model/keyspace/budget.h"
 #include "shard/apply/parts.h"
 #include "shard/standby/standby.h"
 #include "shard/task.h"

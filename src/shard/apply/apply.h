@@ -2,12 +2,12 @@
 #ifndef SHARD_APPLY_APPLY_H
 #define SHARD_APPLY_APPLY_H
 
-#include "format/txn_message.h"
-#include "keyspace/write_set.h"
-#include "notify/znodes.h"
+#include "messaging/notify/znodes.h"
+#include "model/format/txn_message.h"
+#include "model/keyspace/write_set.h"
 #include "shard/client_sessions.h"
 #include "shard/shard_keys.h"
-#include "store/trail.h"
+#include "storage/store/trail.h"
 
 /* Says how far the next entry has come. Invariant between turns: all zero unless is_inside. */
 struct progress {

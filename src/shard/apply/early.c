@@ -4,7 +4,7 @@
  * session table, so they are what the leader would tell a retry, whatever the command is (EARLY-5).
  */
 #include "base/level.h"
-#include "protocol/resp_reply.h"
+#include "base/protocol/resp_reply.h"
 #include "shard/shard_internal.h"
 
 bool shard_note_writer(struct shard *s, const struct request_id *id)

@@ -1,9 +1,9 @@
 /* This file serves tests. It checks pages and bands against the objects, and hashes the state. */
 #include "base/crc.h"
 #include "base/level.h"
-#include "keyspace/bands.h"
-#include "keyspace/string.h"
-#include "keyspace/tree/tree.h"
+#include "model/keyspace/bands.h"
+#include "model/keyspace/string.h"
+#include "model/keyspace/tree/tree.h"
 #include "shard/shard_internal.h"
 
 struct audit {

@@ -4,7 +4,7 @@
  */
 #include "base/codec.h"
 #include "base/level.h"
-#include "keyspace/bands.h"
+#include "model/keyspace/bands.h"
 #include "shard/evict/parts.h"
 #include "shard/txn/internal.h"
 

@@ -1,7 +1,7 @@
 #include "shard/evict/eviction.h"
 
 #include "base/level.h"
-#include "evict/history_share.h"
+#include "model/evict/history_share.h"
 #include "shard/evict/parts.h"
 
 /* ---- proposals in flight --------------------------------------------------------------------- */

@@ -5,7 +5,7 @@
 #ifndef SHARD_EVICT_EVICTION_H
 #define SHARD_EVICT_EVICTION_H
 
-#include "evict/settings.h"
+#include "model/evict/settings.h"
 #include "shard/writes/proposals.h"
 
 enum shard_room {

@@ -1,6 +1,6 @@
 /* A group keeps a copy of maxmemory and its policy, and answers OOM by its log. */
 #include "base/level.h"
-#include "protocol/resp_writer.h"
+#include "base/protocol/resp_writer.h"
 #include "shard/evict/parts.h"
 #include "shard/txn/internal.h"
 

@@ -2,7 +2,7 @@
 #ifndef SHARD_EVICT_PARTS_H
 #define SHARD_EVICT_PARTS_H
 
-#include "evict/census.h"
+#include "model/evict/census.h"
 #include "shard/shard_internal.h"
 
 /* No more may wait. Gateways bound what they send, but repeat it while they hear nothing. */

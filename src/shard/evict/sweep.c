@@ -10,10 +10,10 @@
  * Where a volatile policy would find few keys in the rows, the cursor goes over the expiry index.
  */
 #include "base/mem.h"
-#include "evict/recency.h"
-#include "evict/victims.h"
-#include "format/txn_message.h"
-#include "keyspace/bands.h"
+#include "model/evict/recency.h"
+#include "model/evict/victims.h"
+#include "model/format/txn_message.h"
+#include "model/keyspace/bands.h"
 #include "shard/evict/parts.h"
 
 #define SAMPLE_ROWS_MIN 64u

@@ -3,9 +3,9 @@
  * fetched past the caches, by a read in steps. That read holds no trim back (HISTORY-6).
  */
 #include "base/mem.h"
-#include "format/history_message.h"
-#include "keyspace/history.h"
-#include "protocol/resp_writer.h"
+#include "base/protocol/resp_writer.h"
+#include "model/format/history_message.h"
+#include "model/keyspace/history.h"
 #include "shard/history/parts.h"
 
 struct reading {

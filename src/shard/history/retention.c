@@ -6,7 +6,7 @@
 #include <inttypes.h>
 
 #include "base/level.h"
-#include "keyspace/history.h"
+#include "model/keyspace/history.h"
 #include "shard/history/parts.h"
 
 /* A milestone stands for at most these parts of history-time and of the group's share. */

@@ -4,12 +4,12 @@
  */
 #include "base/level.h"
 #include "base/mem.h"
+#include "base/protocol/resp_writer.h"
 #include "command/admin/cluster.h"
-#include "format/partial_cut.h"
-#include "protocol/resp_writer.h"
+#include "model/format/partial_cut.h"
 #include "shard/shard_internal.h"
+#include "shard/snapshot/cuts.h"
 #include "shard/txn/participant.h"
-#include "snapshot/cuts.h"
 
 /* All votes that are open now are stranded or tentative. Sequenced ones may share their keys. */
 static void append_doubts(const struct shard *s, struct buf *out)

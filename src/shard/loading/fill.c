@@ -10,9 +10,9 @@
 #include "shard/loading/fill.h"
 
 #include "base/level.h"
-#include "keyspace/chores.h"
-#include "keyspace/verify.h"
-#include "protocol/resp_writer.h"
+#include "base/protocol/resp_writer.h"
+#include "model/keyspace/chores.h"
+#include "model/keyspace/verify.h"
 #include "shard/standby/standby.h"
 
 #define ARG_KEY 2u

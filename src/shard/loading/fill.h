@@ -3,7 +3,7 @@
 #define SHARD_LOADING_FILL_H
 
 #include "base/crc.h"
-#include "format/backup_record.h"
+#include "model/format/backup_record.h"
 #include "shard/shard_internal.h"
 
 #define FILL_MALFORMED "ERR the records are malformed"

@@ -1,6 +1,6 @@
 #include "shard/loading/rescue.h"
 
-#include "consensus/replica_rescue.h"
+#include "replication/consensus/replica_rescue.h"
 #include "shard/txn/internal.h"
 
 enum status shard_rescue_apply_tail(struct shard *s, struct error *error)

@@ -5,7 +5,7 @@
 
 #include "shard/shard.h"
 #include "shard/shard_state.h"
-#include "snapshot/records.h"
+#include "shard/snapshot/records.h"
 
 /* Applies the rest of the log, after replica_rescue_begin or replica_rescue_adopt. */
 MUST_CHECK enum status shard_rescue_apply_tail(struct shard *s, struct error *error);

@@ -7,7 +7,7 @@
 #include "base/units.h"
 #include "command/locks.h"
 #include "command/znodes.h"
-#include "lock/zk_sessions.h"
+#include "model/lock/zk_sessions.h"
 #include "shard/locks/parts.h"
 
 /* The timer fires at least this often while there are leases, because stalls show in its delay. */

@@ -1,6 +1,6 @@
 /*
- * This file connects the group's lock table (src/lock) to the shard: it stores the table's rows,
- * applies the requests in entries, and answers the others as reads.
+ * This file connects the group's lock table (src/model/lock) to the shard: it stores the table's
+ * rows, applies the requests in entries, and answers the others as reads.
  */
 #include "command/locks.h"
 

@@ -1,9 +1,9 @@
 /*
- * This file tells the leader's queues of waiters (src/wait) how many elements a key has, and when
- * that may have grown. Both are hints, so they need neither a read round nor the log.
+ * This file tells the leader's queues of waiters (src/messaging/wait) how many elements a key has,
+ * and when that may have grown. Both are hints, so they need neither a read round nor the log.
  */
 #include "command/types/awaited.h"
-#include "format/script_message.h"
+#include "model/format/script_message.h"
 #include "shard/reads/parts.h"
 #include "shard/standby/standby.h"
 #include "shard/txn/internal.h"

@@ -2,7 +2,7 @@
 #ifndef SHARD_READS_PARTS_H
 #define SHARD_READS_PARTS_H
 
-#include "env/shares.h"
+#include "base/env/shares.h"
 #include "shard/shard_internal.h"
 
 /* At most this many reads, and this many rehearsals, run as tasks (reads/readers.c). */

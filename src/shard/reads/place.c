@@ -6,7 +6,7 @@
  */
 #include "base/assert.h"
 #include "base/level.h"
-#include "protocol/resp_writer.h"
+#include "base/protocol/resp_writer.h"
 #include "shard/reads/parts.h"
 #include "shard/txn/internal.h"
 

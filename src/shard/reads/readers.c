@@ -13,7 +13,7 @@
 #include "base/level.h"
 #include "base/mem.h"
 #include "command/growth.h"
-#include "keyspace/budget.h"
+#include "model/keyspace/budget.h"
 #include "shard/reads/parts.h"
 #include "shard/task.h"
 

@@ -15,7 +15,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "protocol/resp_writer.h"
+#include "base/protocol/resp_writer.h"
 #include "shard/reads/parts.h"
 
 /* The reserve of a turn has this much work, in which each byte of a reply counts once more. */

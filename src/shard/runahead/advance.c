@@ -4,7 +4,7 @@
  * it cannot know that, or finds damage, it stops until apply has come further (AHEAD-3).
  */
 #include "base/level.h"
-#include "format/script_message.h"
+#include "model/format/script_message.h"
 #include "shard/runahead/parts.h"
 #include "shard/txn/internal.h"
 

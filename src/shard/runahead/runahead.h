@@ -5,7 +5,7 @@
 #ifndef SHARD_RUNAHEAD_RUNAHEAD_H
 #define SHARD_RUNAHEAD_RUNAHEAD_H
 
-#include "format/state_row.h"
+#include "model/format/state_row.h"
 #include "shard/apply/apply.h"
 
 /* ---- lane.c ---------------------------------------------------------------------------------- */

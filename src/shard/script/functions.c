@@ -3,7 +3,7 @@
  * refresh until its term ends or a REVOKE comes (SCRIPT-7). At other times, each job waits for a
  * refresh that has begun after its arrival.
  */
-#include "protocol/resp_writer.h"
+#include "base/protocol/resp_writer.h"
 #include "shard/script/parts.h"
 
 static struct functions *functions_of(const struct shard *s)

@@ -3,7 +3,7 @@
 #define SHARD_SCRIPT_PARTS_H
 
 #include "command/script/script.h"
-#include "format/script_message.h"
+#include "model/format/script_message.h"
 #include "shard/txn/internal.h"
 
 /*

@@ -14,13 +14,13 @@
  */
 #include "shard/script/run.h"
 
+#include "base/env/shares.h"
 #include "base/level.h"
 #include "base/prng.h"
+#include "base/protocol/resp_writer.h"
 #include "command/growth.h"
-#include "data/slot.h"
-#include "env/shares.h"
-#include "keyspace/budget.h"
-#include "protocol/resp_writer.h"
+#include "model/data/slot.h"
+#include "model/keyspace/budget.h"
 #include "shard/standby/standby.h"
 
 #define SCRATCH_BYTES_KEPT (64u * KIB)

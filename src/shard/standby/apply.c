@@ -6,7 +6,7 @@
  * Reads wait only for the first changes. The others of a large delta are in an overlay, which is
  * revealed before they are applied (STANDBY-9).
  */
-#include "keyspace/pages.h"
+#include "model/keyspace/pages.h"
 #include "shard/standby/standby.h"
 
 /* A portion ends at one of these. They decide the state after an entry, so they belong to a level.

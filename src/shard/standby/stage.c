@@ -7,9 +7,9 @@
  * (keyspace/verify.h), so the new row and pages must have the same as those that they replace.
  */
 #include "base/level.h"
-#include "keyspace/pages.h"
-#include "keyspace/string.h"
-#include "keyspace/verify.h"
+#include "model/keyspace/pages.h"
+#include "model/keyspace/string.h"
+#include "model/keyspace/verify.h"
 #include "shard/loading/fill.h"
 #include "shard/standby/standby.h"
 

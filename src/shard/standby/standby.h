@@ -2,7 +2,7 @@
 #ifndef SHARD_STANDBY_STANDBY_H
 #define SHARD_STANDBY_STANDBY_H
 
-#include "keyspace/effects.h"
+#include "model/keyspace/effects.h"
 #include "shard/shard_internal.h"
 
 struct fill;

@@ -2,7 +2,7 @@
 #ifndef SHARD_TXN_INTERNAL_H
 #define SHARD_TXN_INTERNAL_H
 
-#include "format/txn_message.h"
+#include "model/format/txn_message.h"
 #include "shard/shard_internal.h"
 
 /* A gateway's clock may be at most this far ahead of the leader's (ORD-4). */

@@ -5,7 +5,7 @@
 #ifndef SHARD_TXN_KEY_LOCKS_H
 #define SHARD_TXN_KEY_LOCKS_H
 
-#include "format/txn_record.h"
+#include "model/format/txn_record.h"
 
 /* Locks of more than this size are indexed at once, so that no lookup has long work to make up. */
 #define KEY_LOCKS_DEFERRED_BYTES (16u * KIB)

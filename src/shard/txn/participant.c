@@ -11,8 +11,8 @@
 #include "base/codec.h"
 #include "base/mem.h"
 #include "base/omap.h"
-#include "format/txn_message.h"
-#include "keyspace/effects.h"
+#include "model/format/txn_message.h"
+#include "model/keyspace/effects.h"
 #include "shard/client_sessions.h"
 #include "shard/txn/key_locks.h"
 

@@ -10,7 +10,7 @@
 #ifndef SHARD_TXN_PARTICIPANT_H
 #define SHARD_TXN_PARTICIPANT_H
 
-#include "format/txn_record.h"
+#include "model/format/txn_record.h"
 
 struct participant;
 

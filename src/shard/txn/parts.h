@@ -2,7 +2,7 @@
 #ifndef SHARD_TXN_PARTS_H
 #define SHARD_TXN_PARTS_H
 
-#include "format/partial_cut.h"
+#include "model/format/partial_cut.h"
 #include "shard/txn/internal.h"
 #include "shard/txn/reservations.h"
 

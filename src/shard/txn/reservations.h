@@ -6,8 +6,8 @@
 #ifndef SHARD_TXN_RESERVATIONS_H
 #define SHARD_TXN_RESERVATIONS_H
 
+#include "base/env/env.h"
 #include "base/omap.h"
-#include "env/env.h"
 
 /* A reservation lapses after this time without its PREPARE or a renewal. */
 #define RESERVATION_MS 200u

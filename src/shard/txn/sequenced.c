@@ -7,8 +7,8 @@
  * effect for all other requests, which wait for the locks as for any others.
  */
 #include "base/endian.h"
+#include "base/protocol/resp_writer.h"
 #include "command/growth.h"
-#include "protocol/resp_writer.h"
 #include "shard/txn/parts.h"
 
 #define FLAGS_OF_SEQUENCED                                                                         \

@@ -4,7 +4,7 @@
  * keeps only the STAGE, and replaces that of the extent's previous piece (PIECE-9).
  */
 #include "base/level.h"
-#include "keyspace/chores.h"
+#include "model/keyspace/chores.h"
 #include "shard/txn/parts.h"
 
 static bool take_stage(struct bytes *effects, struct effect *out_stage)

@@ -5,10 +5,10 @@
  */
 #include "base/assert.h"
 #include "base/level.h"
+#include "base/protocol/error_texts.h"
+#include "base/protocol/resp_reply.h"
+#include "base/protocol/resp_writer.h"
 #include "command/growth.h"
-#include "protocol/error_texts.h"
-#include "protocol/resp_reply.h"
-#include "protocol/resp_writer.h"
 #include "shard/standby/standby.h"
 #include "shard/txn/parts.h"
 

@@ -5,11 +5,11 @@
  * Sorting the keys of an earlier level into bands, and counting their bytes and expiries
  * (keyspace/bands.h), is one more chore. Its command is BAND, whose argument is a number of keys.
  */
-#include "keyspace/chores.h"
+#include "model/keyspace/chores.h"
 
 #include "base/endian.h"
 #include "base/level.h"
-#include "keyspace/bands.h"
+#include "model/keyspace/bands.h"
 #include "shard/upkeep/parts.h"
 
 #define TICK_MS 2u

@@ -8,7 +8,7 @@
  */
 #include "base/assert.h"
 #include "base/mem.h"
-#include "keyspace/bands.h"
+#include "model/keyspace/bands.h"
 #include "shard/upkeep/parts.h"
 
 /*

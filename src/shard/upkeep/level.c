@@ -7,10 +7,10 @@
 
 #include "base/assert.h"
 #include "base/endian.h"
-#include "format/zk_message.h"
-#include "protocol/resp_writer.h"
+#include "base/protocol/resp_writer.h"
+#include "model/format/zk_message.h"
+#include "model/znode/import.h"
 #include "shard/txn/internal.h"
-#include "znode/import.h"
 
 #define LEVEL_BYTES 4u /* size of the argument of LEVEL */
 /* A clock beyond the year 2109 is taken to be wrong, so that tokens stay far below 2^53. */

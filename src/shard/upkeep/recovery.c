@@ -2,8 +2,8 @@
 
 #include "base/codec.h"
 #include "base/level.h"
-#include "lock/recovery.h"
-#include "protocol/resp_writer.h"
+#include "base/protocol/resp_writer.h"
+#include "model/lock/recovery.h"
 #include "shard/shard_internal.h"
 #include "shard/standby/standby.h"
 

@@ -1,7 +1,7 @@
 /* This file gathers writes into entries, proposes them, and keeps them until they are applied. */
+#include "base/env/shares.h"
 #include "base/level.h"
 #include "base/mem.h"
-#include "env/shares.h"
 #include "shard/txn/internal.h"
 
 static struct proposal *proposal_of(struct list *link)

@@ -4,9 +4,9 @@
  * free space.
  */
 #include "base/assert.h"
-#include "evict/census.h"
-#include "format/ancestry.h"
-#include "format/cut_message.h"
+#include "model/evict/census.h"
+#include "model/format/ancestry.h"
+#include "model/format/cut_message.h"
 #include "shard/txn/internal.h"
 
 /* ---- space for writes ------------------------------------------------------------------------ */

@@ -1,7 +1,7 @@
 /*
- * This file runs the orders of ZooKeeper's clients: it checks their sessions, has src/znode do the
- * rest, and reports the changes. An order may pause or start again until the tree has written, so
- * it changes its session only after that.
+ * This file runs the orders of ZooKeeper's clients: it checks their sessions, has src/model/znode
+ * do the rest, and reports the changes. An order may pause or start again until the tree has
+ * written, so it changes its session only after that.
  *
  * A session is a lease, and a member of the *roster*, a set beside the tree. A backup has only the
  * latter, by which a restored cluster finds the ephemerals that nobody owns any more.
@@ -9,10 +9,10 @@
  * An order may run ahead of apply, so it takes leases, counter and time from its lane (AHEAD-1).
  */
 #include "base/endian.h"
-#include "keyspace/set.h"
-#include "lock/zk_sessions.h"
+#include "model/keyspace/set.h"
+#include "model/lock/zk_sessions.h"
+#include "model/znode/znode.h"
 #include "shard/shard_internal.h"
-#include "znode/znode.h"
 
 #define ROSTER_KEY ZNODE_KEY_TAG "s"
 /* This leaves room for the head of the answer. All replicas must agree on it. */

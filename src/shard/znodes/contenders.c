@@ -11,9 +11,9 @@
  * has paid, and otherwise backs off. A delay for all writes would slow every lone client down.
  */
 #include "base/omap.h"
+#include "model/znode/path.h"
+#include "model/znode/request.h"
 #include "shard/znodes/parts.h"
-#include "znode/path.h"
-#include "znode/request.h"
 
 #define DELAY_MS 2u
 /* Each delay in vain doubles the contenders that pass before the next, up to so many times. */

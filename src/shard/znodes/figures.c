@@ -1,6 +1,6 @@
 #include "shard/znodes/figures.h"
 
-#include "lock/zk_sessions.h"
+#include "model/lock/zk_sessions.h"
 #include "shard/znodes/parts.h"
 
 void tree_figures_update(struct tree_figures *f, struct shard *s)

@@ -2,8 +2,8 @@
 #ifndef SHARD_ZNODES_FIGURES_H
 #define SHARD_ZNODES_FIGURES_H
 
-#include "metrics/extremes.h"
-#include "znode/znode.h"
+#include "base/metrics/extremes.h"
+#include "model/znode/znode.h"
 
 struct shard;
 

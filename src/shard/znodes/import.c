@@ -1,10 +1,10 @@
 /* This file applies `DOUGONG ZNODES key step`. Its key routes it, and makes it wait for a cut. */
-#include "znode/import.h"
+#include "model/znode/import.h"
 
 #include "base/level.h"
-#include "protocol/resp_writer.h"
+#include "base/protocol/resp_writer.h"
+#include "model/znode/acl.h"
 #include "shard/znodes/parts.h"
-#include "znode/acl.h"
 
 _Static_assert(ZNODE_EVENT_GAP == ZNODE_CHANGE_GAP, "an event's number is its type in the feed");
 

@@ -1,5 +1,5 @@
 /* A restore replaces the tree, and any other load leaves it in service (LOAD-10). */
-#include "lock/zk_sessions.h"
+#include "model/lock/zk_sessions.h"
 #include "shard/znodes/parts.h"
 
 static bool has_tree(const struct shard *s)

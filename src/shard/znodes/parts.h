@@ -2,7 +2,7 @@
 #ifndef SHARD_ZNODES_PARTS_H
 #define SHARD_ZNODES_PARTS_H
 
-#include "metrics/extremes.h"
+#include "base/metrics/extremes.h"
 #include "shard/shard_internal.h"
 
 /* The leader proposes sweeps by what the last order has seen, so it reads no row for them. */

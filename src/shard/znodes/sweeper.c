@@ -1,6 +1,6 @@
 /* The leader proposes a SWEEP while containers, TTL nodes or restored sessions are due (ZK-8). */
+#include "model/znode/znode.h"
 #include "shard/znodes/parts.h"
-#include "znode/znode.h"
 
 #define TICK_MS 100u
 /* Each SWEEP ends one restored session, and an entry has at most this many. */

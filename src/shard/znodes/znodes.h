@@ -2,10 +2,10 @@
 #ifndef SHARD_ZNODES_ZNODES_H
 #define SHARD_ZNODES_ZNODES_H
 
-#include "format/loading.h"
+#include "model/format/loading.h"
+#include "model/znode/znode.h"
 #include "shard/shard_keys.h"
 #include "shard/writes/proposals.h"
-#include "znode/znode.h"
 
 /* ---- apply.c --------------------------------------------------------------------------------- */
 

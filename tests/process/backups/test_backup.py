@@ -171,7 +171,7 @@ def test_one_group_that_splits() -> None:
     round_trip(1, [1])
 
 
-@long("src/backup/", "src/snapshot/")
+@long("src/program/backup/", "src/shard/snapshot/")
 def test_sixteen_groups_into_1_3_and_6_nodes() -> None:
     round_trip(16, [1, 3, 6])
 
@@ -189,7 +189,7 @@ def backing_up(cluster, file):
             tool.kill()
 
 
-@long("src/backup/", "src/gateway/catalog/")
+@long("src/program/backup/", "src/gateway/catalog/")
 def test_a_pipe_outlives_a_flush_and_its_node() -> None:
     """The tool stands still until its pipe is read. Its nodes hold only some of the groups."""
     cluster, file = Members(6).start(), Path(temp_dir(), "backup")
@@ -209,7 +209,7 @@ def test_a_pipe_outlives_a_flush_and_its_node() -> None:
     check_eq(node.call("LRANGE", "l", 0, -1), [element], "a record that came in pieces")
 
 
-@long("src/verbs/backup.c", "src/backup/take.c")
+@long("src/program/verbs/backup.c", "src/program/backup/take.c")
 def test_a_kill_leaves_nothing_and_a_rolling_restart_starts_it_over() -> None:
     cluster, file = Members(3, more=["--snapshot-rate", "64kb"]).start(), Path(temp_dir(), "backup")
     dataset = Dataset(cluster.nodes[0], 200, 100_000)

@@ -107,7 +107,7 @@ def test_export_to_redis_7_0() -> None:
     verb("export", *chain, "-", "--field-expiry", "keep", status=2, says="redis, valkey or drop")
 
 
-@long("src/migrate/export", "src/command/rdb/")
+@long("src/program/migrate/export", "src/command/rdb/")
 def test_export_to_later_servers() -> None:
     for name, form in ("redis74", "redis"), ("redis8", "redis"), ("valkey9", "valkey"):
         if later_server(name) is None:
@@ -116,7 +116,7 @@ def test_export_to_later_servers() -> None:
         check_export(later_server(name), words, f"for {form.title()}", contents_of(FIRST)["later"])
 
 
-@long("src/migrate/export", "src/command/rdb/")
+@long("src/program/migrate/export", "src/command/rdb/")
 def test_strings_that_servers_encode_differently() -> None:
     node, backup = Server().start(), Path(temp_dir(), "backup")
     strings = [b"w" * (size + more) for size in (16_378, 2_097_146) for more in (-1, 0, 1)]
@@ -202,7 +202,7 @@ def peak_of_export(backup, size):
     return int(status.split("VmHWM:")[1].split()[0]) * 1024
 
 
-@long("src/migrate/export", "src/command/rdb/")
+@long("src/program/migrate/export", "src/command/rdb/")
 def test_objects_too_large_for_dump_take_little_memory() -> None:
     node = Server().start()
     backup = Path(temp_dir(), "backup")

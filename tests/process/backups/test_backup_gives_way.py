@@ -87,7 +87,7 @@ def test_a_full_disk() -> None:
     back_up_full_disks(1, 2)
 
 
-@long("src/disk/", "src/shard/writes/space.c")
+@long("src/cluster/disk/", "src/shard/writes/space.c")
 def test_full_disks_of_three_nodes() -> None:
     for groups in 1, 16:
         back_up_full_disks(3, groups)

@@ -310,7 +310,7 @@ def test_pruning_relies_only_on_a_sound_full_backup() -> None:
     check(full.exists() and notes.exists(), "too much was removed")
 
 
-@long("src/backup/")
+@long("src/program/backup/")
 def test_files_go_on_ageing_on_a_full_disk() -> None:
     cluster = Members(1, 1, HISTORY)
     clocks = Clocks(cluster.nodes)
@@ -336,7 +336,7 @@ def test_files_go_on_ageing_on_a_full_disk() -> None:
             check(fulls[-1].exists() and not fulls[0].exists(), "the oldest chain has gone")
 
 
-@long("src/backup/", "src/verbs/backup.c")
+@long("src/program/backup/", "src/program/verbs/backup.c")
 def test_damage_a_signal_and_a_new_password() -> None:
     node = Members(1, 1, [*HISTORY, "--requirepass", "sesame"]).start().nodes[0]
     with Follower(node) as follower:
@@ -353,7 +353,7 @@ def test_damage_a_signal_and_a_new_password() -> None:
     check_eq(follower.breaks(), set(), "cuts without a delta")
 
 
-@long("src/backup/")
+@long("src/program/backup/")
 def test_full_backups_without_deltas_become_rarer() -> None:
     node = Members(1, 1, HISTORY).start().nodes[0]
     follower = Follower(node)
@@ -369,7 +369,7 @@ def test_full_backups_without_deltas_become_rarer() -> None:
         follower.catch_up("delta")
 
 
-@long("src/backup/", "src/snapshot/records.c")
+@long("src/program/backup/", "src/shard/snapshot/records.c")
 def test_deltas_go_on_over_a_rolling_restart_far_away() -> None:
     dice = random.Random(seed())
     with Distant(3, groups=16, more=[*HISTORY, "--requirepass", "sesame"]) as cluster:
@@ -390,7 +390,7 @@ def test_deltas_go_on_over_a_rolling_restart_far_away() -> None:
     follower.check_chain()
 
 
-@long("src/backup/", "src/snapshot/records.c")
+@long("src/program/backup/", "src/shard/snapshot/records.c")
 def test_a_large_delta_and_a_full_backup_that_pauses() -> None:
     node = Members(1, 2, [*HISTORY, "--snapshot-rate", "32mb"]).start().nodes[0]
     with Follower(node, "--full-every", "1s") as follower:

@@ -30,7 +30,7 @@ def run_far(cluster: Distant, node: Member, verb: str, file: str) -> None:
     check_eq(done.returncode, 0, f"exit status of {verb} ({done.stderr})")
 
 
-@long("src/backup/", "src/snapshot/")
+@long("src/program/backup/", "src/shard/snapshot/")
 def test_each_byte_crosses_once() -> None:
     file = f"{temp_dir()}/backup"
     with Distant(3, groups=4, more=OPTIONS) as cluster:

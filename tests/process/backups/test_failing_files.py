@@ -18,7 +18,7 @@ from members import VERB_SECONDS, Member, Members, check_says
 from small_disk import MIB, Disk
 
 WATCHDOG_SECONDS = 900
-SOURCES = "src/verbs/", "src/main/", "adapters/uv/uv_disk.c"
+SOURCES = "src/program/verbs/", "src/program/main/", "adapters/uv/uv_disk.c"
 OLDER = b"an older file"
 # These stand for a mounted bucket that fails, and a local disk that fills.
 KINDS = sample_or_all([errno.EIO], [errno.EIO, errno.ENOSPC])
@@ -129,7 +129,7 @@ def test_backups_dumps_and_pictures() -> None:
         check(status == wanted_status and text in said, f"without {call}: {status}, {said}")
 
 
-@long(*SOURCES, "src/backup/follow.c")
+@long(*SOURCES, "src/program/backup/follow.c")
 def test_deltas_and_a_restore_from_a_pipe() -> None:
     (source, base), mount = filled_source(), Mount()
     folder, wanted = mount.path / "deltas", dump_of(base)

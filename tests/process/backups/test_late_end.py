@@ -11,7 +11,7 @@ from lib import check_eq, run
 from members import SETTLE_SECONDS, Member, Members
 
 WATCHDOG_SECONDS = 200
-SOURCES = ("src/backup/",)
+SOURCES = ("src/program/backup/",)
 END = b"LOAD\r\n$3\r\nEND\r\n"
 BEGIN = b"LOAD\r\n$5\r\nBEGIN\r\n"
 

@@ -16,7 +16,7 @@ from lib import BINARY, check, check_eq, long, run, seed, temp_dir, wait_until
 from members import VERB_SECONDS, Members, check_says
 
 WATCHDOG_SECONDS = 600
-SOURCES = "src/backup/", "src/verbs/"
+SOURCES = "src/program/backup/", "src/program/verbs/"
 ORDERS = [f"order:{number}" for number in range(200)]
 
 

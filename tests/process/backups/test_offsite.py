@@ -20,7 +20,7 @@ from members import VERB_SECONDS, Member, Members, check_says
 from system import program
 
 WATCHDOG_SECONDS = 900
-SOURCES = "install/", "docs/operate/offsite.md", "src/backup/"
+SOURCES = "install/", "docs/operate/offsite.md", "src/program/backup/"
 MANUAL = (ROOT / "docs/operate/offsite.md").read_text()
 REMOTE = "offsite:backups/deltas"
 RCLONE = Path(os.environ.get("DOUGONG_REFERENCES", ROOT / "build/reference"), "rclone/bin/rclone")

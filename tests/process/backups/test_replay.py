@@ -19,7 +19,7 @@ from relay import CLIENT, Relay
 from released_state import done
 
 WATCHDOG_SECONDS = 400
-SOURCES = "src/backup/", "src/shard/loading/", "src/verbs/replay.c"
+SOURCES = "src/program/backup/", "src/shard/loading/", "src/program/verbs/replay.c"
 AT_ONCE = ["--lock-delay", "0s"]
 LIBRARY = "#!lua name=kept\nredis.register_function('one', function() return 1 end)"
 

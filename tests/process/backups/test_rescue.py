@@ -162,12 +162,12 @@ def test_a_survivor_of_three_with_16_groups() -> None:
     check(WHOLE not in said, said)
 
 
-@long("src/rescue/", "src/node/", "src/shard/", "src/consensus/")
+@long("src/program/rescue/", "src/node/", "src/shard/", "src/replication/consensus/")
 def test_a_survivor_of_three_with_one_group() -> None:
     check_says(check_current_survivors(3, 1), "was a voter", "later writes may be missing")
 
 
-@long("src/rescue/", "src/node/", "src/shard/", "src/consensus/")
+@long("src/program/rescue/", "src/node/", "src/shard/", "src/replication/consensus/")
 def test_a_survivor_of_two() -> None:
     check_says(check_current_survivors(2, 1), f"1 of 2 voters here, {WHOLE}")
 
@@ -217,7 +217,13 @@ def test_refusals() -> None:
     check_says(Rescue(other, status=1).said, "leave this directory out")
 
 
-@long("src/rescue/", "src/node/", "src/shard/", "src/consensus/", "src/main/work_dir.c")
+@long(
+    "src/program/rescue/",
+    "src/node/",
+    "src/shard/",
+    "src/replication/consensus/",
+    "src/program/main/work_dir.c",
+)
 def test_a_pipe_a_key_and_a_kill() -> None:
     node = Member(1, SMALL).start()
     check_eq(node.call("SET", "more than a pipe holds", os.urandom(2_000_000)), "OK", "SET")
@@ -236,7 +242,13 @@ def test_a_pipe_a_key_and_a_kill() -> None:
     check_eq(node.start().call("DBSIZE"), 1, "keys of the old node")
 
 
-@long("src/rescue/", "src/node/", "src/shard/", "src/consensus/", "tests/released/")
+@long(
+    "src/program/rescue/",
+    "src/node/",
+    "src/shard/",
+    "src/replication/consensus/",
+    "tests/released/",
+)
 def test_directories_of_released_builds() -> None:
     for level, name in [(levels()[0], "one"), *itertools.product(levels(), ["three"])]:
         node = Rescue(*sorted(unpack(level, name).iterdir())).restore("--lock-delay", 0)
@@ -251,7 +263,7 @@ def test_directories_of_released_builds() -> None:
         node.kill()
 
 
-@long("src/rescue/", "src/node/", "src/shard/", "src/consensus/")
+@long("src/program/rescue/", "src/node/", "src/shard/", "src/replication/consensus/")
 def test_each_crash_in_a_large_transaction() -> None:
     node = Members(1, 2, SMALL).start().nodes[0]
     copy = copy_of(node)
@@ -268,7 +280,7 @@ def test_each_crash_in_a_large_transaction() -> None:
     check_eq(seen | {(0, LARGE_KEYS)}, {*itertools.product((0, 1), (0, LARGE_KEYS))}, "open, keys")
 
 
-@long("src/rescue/", "src/node/", "src/shard/", "src/consensus/")
+@long("src/program/rescue/", "src/node/", "src/shard/", "src/replication/consensus/")
 def test_each_crash_in_a_split() -> None:
     cluster = Members(3, None, SMALL).start()
     node = cluster.leader()
@@ -295,7 +307,7 @@ def test_each_crash_in_a_split() -> None:
     later.verify(restored)
 
 
-@long("src/rescue/", "src/node/", "src/shard/", "src/consensus/")
+@long("src/program/rescue/", "src/node/", "src/shard/", "src/replication/consensus/")
 def test_survivors_of_six_nodes() -> None:
     cluster = Cluster(6, 6, SMALL).start()
     cluster.wait_planned()
@@ -343,7 +355,7 @@ def test_survivors_of_six_nodes() -> None:
     check_eq(prepared.restore(old).call("MGET", pair[g], pair[h]), [b"1", b"1"], "both halves")
 
 
-@long("src/rescue/", "src/node/", "src/shard/", "src/consensus/")
+@long("src/program/rescue/", "src/node/", "src/shard/", "src/replication/consensus/")
 def test_half_a_snapshot_is_ignored() -> None:
     cluster = Members(3, 1, [*SMALL, "--log-size", "2mb", "--snapshot-rate", "100kb"]).start()
     late = cluster.nodes[2]

@@ -72,7 +72,7 @@ def check_restores(count: int, groups: int) -> None:
         restore(cluster, backup)
 
 
-@long("src/cluster/", "src/node/", "src/lock/")
+@long("src/cluster/", "src/node/", "src/model/lock/")
 def test_one_group() -> None:
     check_restores(3, 1)
 
@@ -111,14 +111,14 @@ def check_first_writes(cluster: Cluster, before: list[list[int]]) -> None:
         print("    the level came too late to judge the tokens")
 
 
-@long("src/cluster/", "src/node/", "src/lock/")
+@long("src/cluster/", "src/node/", "src/model/lock/")
 def test_a_backup_of_one_node_of_level_8() -> None:
     cluster, before = restore_level_8(1)
     start(cluster.nodes)
     check_first_writes(cluster, before)
 
 
-@long("src/cluster/", "src/node/", "src/lock/")
+@long("src/cluster/", "src/node/", "src/model/lock/")
 def test_a_backup_of_level_8_with_a_late_node() -> None:
     """Two nodes are a majority, but the level rises only with the third."""
     cluster, before = restore_level_8(3)
@@ -131,7 +131,7 @@ def test_a_backup_of_level_8_with_a_late_node() -> None:
         checked.result()
 
 
-@long("src/cluster/", "src/node/", "src/lock/")
+@long("src/cluster/", "src/node/", "src/model/lock/")
 def test_a_backup_of_level_8_serves_without_a_node() -> None:
     cluster, _ = restore_level_8(3)
     start(cluster.nodes[:2])

@@ -139,7 +139,7 @@ def shapes(count: int, size: int) -> Iterator[list[Any]]:
         yield [*stream, ("XTRIM", "k", "MAXLEN", 0), ("XADD", "k", "*", "large", "x" * 2_200_000)]
 
 
-@long("src/keyspace/", "src/migrate/", "src/command/rdb/")
+@long("src/model/keyspace/", "src/program/migrate/", "src/command/rdb/")
 def test_no_shape_is_larger_than_its_estimate() -> None:
     node = lone()
     for count, size, copies in (3, 1, 99), (70, 60, 30), (9, 2040, 9), (6000, 1, 0), (3000, 999, 0):
@@ -180,7 +180,7 @@ def test_the_newest_catalog_wins() -> None:
     check_state(2, 1002, after, taken, before)
 
 
-@long("src/backup/", "src/rescue/")
+@long("src/program/backup/", "src/program/rescue/")
 def test_the_newest_catalog_wins_among_released_files() -> None:
     node, before, taken, after = three_states(binary_of(18))
     check_state(1, 0, before, taken)

@@ -17,7 +17,7 @@ from members import SETTLE_SECONDS, Member, Members, check_says
 from released_state import done
 
 WATCHDOG_SECONDS = 400
-SOURCES = "src/shard/standby/", "src/keyspace/overlay", "src/rescue/"
+SOURCES = "src/shard/standby/", "src/model/keyspace/overlay", "src/program/rescue/"
 KEYS = 12000
 SAMPLE = range(100, KEYS, 500)
 MOMENTS_MAX = 20

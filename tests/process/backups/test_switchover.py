@@ -23,7 +23,12 @@ from relay import CLIENT, Relay
 from released import VERSION_0_3, binary_of
 
 WATCHDOG_SECONDS = 900
-SOURCES = "src/backup/", "src/shard/loading/", "src/gateway/catalog/", "src/verbs/switchover.c"
+SOURCES = (
+    "src/program/backup/",
+    "src/shard/loading/",
+    "src/gateway/catalog/",
+    "src/program/verbs/switchover.c",
+)
 
 
 def switch(source, target, *more, status=0):

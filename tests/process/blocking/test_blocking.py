@@ -30,7 +30,7 @@ WATCHDOG_SECONDS = 280
 GROUPS = 2
 SHORT_TIMEOUT_MS = 1000
 ROUNDS = 10
-# These are the numbers of src/wait/waits.h and src/base/limits.h.
+# These are the numbers of src/messaging/wait/waits.h and src/base/limits.h.
 PROMISE_SECONDS = 0.5
 WAIT_KEYS = 131072
 WAIT_KEYS_BYTES = 16 << 20
@@ -294,7 +294,7 @@ def check_limit(fitting: list[list[str]], beyond: str, instead: str) -> None:
     check_eq(answered(waiters, 0), [], "the others")
 
 
-@long("src/wait/")
+@long("src/messaging/wait/")
 def test_the_limit_of_awaited_keys() -> None:
     keys = [str(number) for number in range(WAIT_KEYS - 1)]
     fitting = [keys[at : at + COMMAND_KEYS] for at in range(0, len(keys), COMMAND_KEYS)]

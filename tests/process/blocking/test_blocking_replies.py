@@ -26,7 +26,9 @@ from resp import Connection, encode, show  # noqa: E402
 WATCHDOG_SECONDS = 280
 WAIT_SECONDS = 30
 POLL_SECONDS = 0.001
-UNSETTLED_SECONDS = 0.004  # more than UNSETTLED_MS in src/wait/queues.c, however a timer rounds it
+UNSETTLED_SECONDS = (
+    0.004  # more than UNSETTLED_MS in src/messaging/wait/queues.c, however a timer rounds it
+)
 SEQUENCES = int(os.environ.get("SEQUENCES", sample_or_all(2, 6)))
 STEPS = 100
 CONNECTIONS = 6

@@ -71,7 +71,7 @@ def test_a_pause_is_found_and_ended_behind_a_password() -> None:
     check_eq((node.call("PING"), node.status()["paused_ms"]), ("PONG", 0), "afterwards")
 
 
-@long("src/doctor/checks_blocking.c", "src/node/report/blocking.c")
+@long("src/planning/doctor/checks_blocking.c", "src/node/report/blocking.c")
 def test_an_endless_script_is_found_and_killed() -> None:
     node = Members(1, more=["--busy-reply-threshold", "2h"]).start().nodes[0]
     with ThreadPoolExecutor() as pool:

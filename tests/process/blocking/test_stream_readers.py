@@ -285,7 +285,7 @@ def test_an_entry_for_a_crowd_costs_one_read(*nodes) -> None:
         wait_for_blocked(node, 0)
 
 
-@long("src/wait/", "src/gateway/session/")
+@long("src/messaging/wait/", "src/gateway/session/")
 def test_the_longest_names_and_the_limit_of_waits() -> None:
     key, group, nodes = "k" * KEY_BYTES, "g" * NAME_BYTES, shared_cluster(1).nodes
     check_eq(call(nodes[0], *create(key, group)), "OK", "the group")
@@ -298,7 +298,7 @@ def test_the_longest_names_and_the_limit_of_waits() -> None:
     check_error(reply, "ERR the clients of a node may wait for at most", "too many keys")
 
 
-@long("src/wait/", "src/gateway/session/")
+@long("src/messaging/wait/", "src/gateway/session/")
 def test_rights_splits_kills_and_stops() -> None:
     cluster = Cluster(groups=1, more=PATIENT).start()
     cluster.wait_planned()

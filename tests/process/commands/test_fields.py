@@ -89,7 +89,7 @@ def test_nobody_starves_while_a_field_expires_each_millisecond():
         check_eq(int(client.call("HGET", "h", "count")), ROUNDS * len(writes), "the count")
 
 
-@long("src/keyspace/hash.c", "src/shard/upkeep/expiry.c", "src/command/keys/keys.c")
+@long("src/model/keyspace/hash.c", "src/shard/upkeep/expiry.c", "src/command/keys/keys.c")
 def test_a_million_fields_that_are_due_stall_no_turn():
     """They come in a dump whose time has passed, so no clock has to be awaited."""
     cluster = TimedCluster().start()

@@ -111,7 +111,13 @@ def test_values_of_several_pieces() -> None:
     check_values(SEVERAL_PIECES_BYTES)
 
 
-@long("src/consensus/", "src/peer/", "src/protocol/", "src/front/", "src/gateway/session/")
+@long(
+    "src/replication/consensus/",
+    "src/replication/peer/",
+    "src/base/protocol/",
+    "src/ports/front/",
+    "src/gateway/session/",
+)
 def test_values_at_the_limit() -> None:
     check_values(LARGE_BYTES)
 
@@ -135,12 +141,18 @@ def check_many_clients(mib_each: int) -> None:
             writer.result()
 
 
-@long("src/shard/writes/", "src/peer/")
+@long("src/shard/writes/", "src/replication/peer/")
 def test_many_clients_with_a_megabyte() -> None:
     check_many_clients(1)
 
 
-@long("src/consensus/", "src/peer/", "src/protocol/", "src/front/", "src/gateway/session/")
+@long(
+    "src/replication/consensus/",
+    "src/replication/peer/",
+    "src/base/protocol/",
+    "src/ports/front/",
+    "src/gateway/session/",
+)
 def test_many_clients_with_megabytes() -> None:
     check_many_clients(24)
 
@@ -227,12 +239,18 @@ def check_deaths(size: int, kills: int) -> None:
     check_eq(cluster.stop_all(), [0, 0, 0], "exit status")
 
 
-@long("src/shard/writes/", "src/peer/")
+@long("src/shard/writes/", "src/replication/peer/")
 def test_death_of_the_leader_meanwhile() -> None:
     check_deaths(SEVERAL_PIECES_BYTES, kills=2)
 
 
-@long("src/consensus/", "src/peer/", "src/protocol/", "src/front/", "src/gateway/session/")
+@long(
+    "src/replication/consensus/",
+    "src/replication/peer/",
+    "src/base/protocol/",
+    "src/ports/front/",
+    "src/gateway/session/",
+)
 def test_death_of_the_leader_at_the_limit() -> None:
     check_deaths(LARGE_BYTES, kills=3)
 
@@ -260,7 +278,13 @@ def test_restart_of_all() -> None:
     check_restarts(SEVERAL_PIECES_BYTES)
 
 
-@long("src/consensus/", "src/peer/", "src/protocol/", "src/front/", "src/gateway/session/")
+@long(
+    "src/replication/consensus/",
+    "src/replication/peer/",
+    "src/base/protocol/",
+    "src/ports/front/",
+    "src/gateway/session/",
+)
 def test_restart_of_all_at_the_limit() -> None:
     check_restarts(LARGE_BYTES)
 

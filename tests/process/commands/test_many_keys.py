@@ -23,7 +23,7 @@ def cpu_seconds(cluster):
     return sum(node.cpu_seconds() for node in cluster.nodes)
 
 
-@long("src/store/", "src/shard/upkeep/expiry", "src/shard/apply/turn")
+@long("src/storage/store/", "src/shard/upkeep/expiry", "src/shard/apply/turn")
 def test_a_million_keys_come_and_expire():
     cluster = TimedCluster().start()
     check_eq(cluster.call("FLUSHDB"), "OK", "FLUSHDB")

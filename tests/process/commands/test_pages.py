@@ -112,7 +112,7 @@ def check_hgetall(cluster: TimedCluster, gateway: Node, where: str) -> bytes:
     return body
 
 
-@long("src/keyspace/")
+@long("src/model/keyspace/")
 def test_hash() -> None:
     cluster = TimedCluster().start()
     fill(cluster, "HSET")
@@ -135,7 +135,7 @@ def test_hash() -> None:
     check_delete(cluster, "renamed")
 
 
-@long("src/keyspace/")
+@long("src/model/keyspace/")
 def test_string_of_a_released_build() -> None:
     cluster = TimedCluster()
     for node in cluster.nodes:
@@ -153,7 +153,7 @@ def test_string_of_a_released_build() -> None:
     check_delete(cluster, "key")
 
 
-@long("src/keyspace/")
+@long("src/model/keyspace/")
 def test_rename_between_groups() -> None:
     """The pages pass the gateway, a PREPARE and a COMMIT."""
     cluster = TimedCluster(groups=2).start()

@@ -41,7 +41,7 @@ def check_ranks(cluster: TimedCluster, key: str, numbers: list[int]) -> None:
     check_eq(check_cost(cluster, reads, "pages_read", ZRANK_PAGES_MAX), numbers, "ZRANK")
 
 
-@long("src/keyspace/", "src/command/")
+@long("src/model/keyspace/", "src/command/")
 def test_a_million_members() -> None:
     cluster = TimedCluster().start()
     numbers = random.Random(4).sample(range(ELEMENTS), SAMPLES)

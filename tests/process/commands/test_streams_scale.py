@@ -29,7 +29,7 @@ def deliver(client: Client, key: str, consumer: str) -> int:
     return len(reply[0][1]) if reply else 0
 
 
-@long("src/keyspace/", "src/command/stream/")
+@long("src/model/keyspace/", "src/command/stream/")
 def test_a_million_pending() -> None:
     cluster = TimedCluster().start()
     with cluster.leader().client(WAIT_SECONDS) as c:

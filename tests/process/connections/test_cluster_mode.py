@@ -438,7 +438,7 @@ def test_a_scan_outlasts_a_split_new_leaders_and_a_restart() -> None:
     cluster.kill_all()
 
 
-@long("src/data/topology.c", "src/node/node_topology.c")
+@long("src/model/data/topology.c", "src/node/node_topology.c")
 def test_a_rolling_restart_opens_the_ports_and_a_master_is_removed() -> None:
     cluster = Masters(3, 1, STEADY)
     for node in cluster.nodes[1:]:

@@ -33,7 +33,7 @@ def test_too_few_files() -> None:
     check_eq(server.stop(), 0, "exit status")
 
 
-@long("src/front/", "src/pubsub/", "adapters/uv/")
+@long("src/ports/front/", "src/messaging/pubsub/", "adapters/uv/")
 def test_a_fleet_on_one_node_of_three() -> None:
     if allow_files(DEVICES + 2000) < DEVICES + 2000:
         raise Skipped("too few files may be open")

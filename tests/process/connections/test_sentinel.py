@@ -83,7 +83,7 @@ def shape(server: Server, resp: int, *words: str) -> str:
     return re.sub(r'"\d+"', "NUMBER", re.sub(r"[0-9a-f]{40}", "ID", text))
 
 
-@long("src/node/sentinel/")
+@long("src/ports/sentinel/")
 def test_shapes_are_those_of_redis() -> None:
     master = Server(REDIS).start()
     real, *_ = [RealSentinel(master).start() for _ in range(3)]
@@ -217,7 +217,7 @@ def test_a_leader_that_stops_sends_its_clients_on() -> None:
     agreed(cluster.living(), [cluster.nodes[cluster.leaders()[1] - 1]])
 
 
-@long("src/node/sentinel/", "src/cluster/reports/serving.c")
+@long("src/ports/sentinel/", "src/cluster/reports/serving.c")
 def test_nodes_that_hang_return_and_drain() -> None:
     cluster = Members(4, 4).start()
     *others, last = cluster.nodes

@@ -173,7 +173,7 @@ def test_ports_come_one_by_one_and_outlast_the_majority() -> None:
         await_event(late, SWITCH, "mymaster 127.0.0.1 ")
 
 
-@long("src/node/sentinel/")
+@long("src/ports/sentinel/")
 def test_the_events_of_a_failover() -> None:
     cluster = Members(3, 1, PATIENT)
     ports = [give_port(node) for node in cluster.nodes]
@@ -190,7 +190,7 @@ def test_the_events_of_a_failover() -> None:
     check(listener.read()[2:] in switches, "the third event is no switch")
 
 
-@long("src/node/sentinel/port")
+@long("src/ports/sentinel/port")
 def test_clients_that_never_read_are_dropped() -> None:
     node = Member(1)
     port = give_port(node)
@@ -203,7 +203,7 @@ def test_clients_that_never_read_are_dropped() -> None:
     check_eq(node.call("SET", "a", 1), "OK", "a write")
 
 
-@long("src/node/sentinel/", "src/config/options_siblings")
+@long("src/ports/sentinel/", "src/base/config/options_siblings")
 def test_siblings_are_one_sentinel() -> None:
     both = servers([2, 2], ["--sentinel-requirepass", "own"])
     ports = [give_port(server) for server in both]

@@ -66,7 +66,7 @@ def vanish(conn):
 # ---- connections that stay -----------------------------------------------------------------------
 
 
-@long("src/front/", "src/gateway/session/", "adapters/")
+@long("src/ports/front/", "src/gateway/session/", "adapters/")
 def test_connections_cost_little():
     """Each has said PING and written 1 KiB; so many, and not one more.
 

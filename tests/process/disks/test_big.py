@@ -79,7 +79,7 @@ def check_ready(node, when):
     check(took <= READY_CPU_SECONDS_MAX, f"{took:.1f} s of computing until ready {when}")
 
 
-@long("src/log/", "src/store/")
+@long("src/storage/log/", "src/storage/store/")
 def test_more_data_than_memory():
     rng = random.Random(SEED)
     count = DATA_MIB * MIB // VALUE_BYTES
@@ -107,7 +107,7 @@ def test_more_data_than_memory():
     check_eq(node.stop(), 0, "exit status")
 
 
-@long("src/log/", "src/store/")
+@long("src/storage/log/", "src/storage/store/")
 def test_restart_with_many_keys():
     node = Server().start()
     load = Load([node], value_bytes=100, keys=SMALL_KEYS, pipeline=1000, size_max=SMALL_KEYS * 100)
@@ -130,7 +130,13 @@ def test_restart_with_many_keys():
     check_eq(node.stop(), 0, "exit status")
 
 
-@long("src/store/", "src/disk/", "src/base/", "src/main/large_blocks.c", "src/main/memory.c")
+@long(
+    "src/storage/store/",
+    "src/cluster/disk/",
+    "src/base/",
+    "src/program/main/large_blocks.c",
+    "src/program/main/memory.c",
+)
 def test_memory_of_a_cached_key():
     """Keys have 16 bytes and values 128. What only their writing needed must go back."""
     node = Server(node_options=["--cache-memory", "1gb"]).start()

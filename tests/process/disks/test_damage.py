@@ -166,7 +166,7 @@ def test_a_damaged_node_is_rebuilt():
     check_rebuilds(groups=2, keys=2000, cache_mib=1, log_mib=2)
 
 
-@long("src/log/", "src/store/", "src/cluster/identity/rebuild")
+@long("src/storage/log/", "src/storage/store/", "src/cluster/identity/rebuild")
 def test_a_damaged_node_with_much_data_is_rebuilt():
     check_rebuilds(groups=8, keys=12000, cache_mib=8, log_mib=16)
 

@@ -27,7 +27,7 @@ FULL_SECONDS = 6
 WATCHDOG_SECONDS = 280
 
 
-@long("src/log/", "src/store/", "src/disk/")
+@long("src/storage/log/", "src/storage/store/", "src/cluster/disk/")
 def test_a_node_that_fills_its_disk():
     """Filled by its own data; made larger (as a volume is), it goes on; then kill -9."""
     with Disk(DISK_MIB) as disk:
@@ -87,7 +87,7 @@ def test_a_file_that_takes_all_space():
         check_eq(node.stop(), 0, "exit status")
 
 
-@long("src/log/", "src/store/", "src/disk/")
+@long("src/storage/log/", "src/storage/store/", "src/cluster/disk/")
 def test_little_data_on_a_small_disk():
     """The log must not need a disk many times as large as the data: the same keys, overwritten."""
     with Disk(DISK_MIB) as disk:

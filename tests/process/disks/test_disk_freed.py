@@ -94,7 +94,7 @@ def fill_and_flush(node, words):
         check_eq(client.pipeline([("FLUSHALL",), words]), ["OK", "OK"], "FLUSHALL on a full disk")
 
 
-@long("src/log/", "src/store/", "src/shard/writes/space")
+@long("src/storage/log/", "src/storage/store/", "src/shard/writes/space")
 def test_nobody_forgets_what_was_deleted():
     """Neither who begins the statistics anew nor who starts the node has anything left to delete:
     writes come back all the same."""

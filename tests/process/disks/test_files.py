@@ -152,7 +152,7 @@ def test_as_many_connections_as_it_takes():
     check_all_keys(server, FILES_MAX)
 
 
-@long("src/store/", "adapters/")
+@long("src/storage/store/", "adapters/")
 def test_as_few_files_as_it_starts_with():
     server = stopped_server_with_keys()
     check_all_keys(server, least_files(server))

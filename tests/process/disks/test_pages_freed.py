@@ -54,12 +54,12 @@ def check_list_frees(element_bytes: int) -> None:
             wait_until(lambda: not info(node)["pages_to_remove"], RESUME_SECONDS, "no page is left")
 
 
-@long("src/keyspace/", "src/shard/upkeep/chores")
+@long("src/model/keyspace/", "src/shard/upkeep/chores")
 def test_small_elements() -> None:
     check_list_frees(500)
 
 
-@long("src/keyspace/", "src/shard/upkeep/chores")
+@long("src/model/keyspace/", "src/shard/upkeep/chores")
 def test_elements_of_a_mebibyte() -> None:
     check_list_frees(MIB)
 

@@ -61,7 +61,7 @@ def test_a_quota_on_writing_tables():
     outlast("write", ".sst")
 
 
-@long("src/store/", "src/main/quota", "src/disk/")
+@long("src/storage/store/", "src/program/main/quota", "src/cluster/disk/")
 def test_a_quota_on_other_calls():
     outlast("open", ".sst")
     outlast("fdatasync", ".sst")

@@ -16,7 +16,7 @@ VALUE = b"v" * 1000
 READ_KEYS = range(100)
 WRITTEN_KEYS = range(100, 120)
 WRITTEN_TOGETHER = range(120, 184)
-WORKERS = 8  # So many read for readers, and as many for writes (src/env/env.c).
+WORKERS = 8  # So many read for readers, and as many for writes (src/base/env/env.c).
 SECONDS = 20
 WATCHDOG_SECONDS = 120
 

@@ -61,7 +61,7 @@ def test_released_directories_are_counted() -> None:
         check_eq(node.stop(), 0, "exit status")
 
 
-@long("src/keyspace/bands.c", "src/keyspace/tree/", "src/shard/upkeep/chores.c")
+@long("src/model/keyspace/bands.c", "src/model/keyspace/tree/", "src/shard/upkeep/chores.c")
 def test_an_upgraded_cluster_is_counted_while_it_serves() -> None:
     cluster = Cluster(groups=2)
     first = cluster.nodes[0]

@@ -234,12 +234,12 @@ def test_one_short_disk_evicts_nothing() -> None:
     check_short_disks(1)
 
 
-@long("src/evict/disk_limit.c", "src/node/node_eviction.c")
+@long("src/model/evict/disk_limit.c", "src/node/node_eviction.c")
 def test_short_disks_with_16_groups() -> None:
     check_short_disks(16, "--requirepass", "sesame")
 
 
-@long("src/evict/", "src/shard/evict/")
+@long("src/model/evict/", "src/shard/evict/")
 def test_ten_times_the_limit_with_cold_rows():
     for groups in (1, 16):
         cluster = Cluster(groups=groups, more=(*PATIENT, "--cache-memory", "16mb")).start()
@@ -252,7 +252,7 @@ def test_ten_times_the_limit_with_cold_rows():
         cluster.kill_all()
 
 
-@long("src/evict/census.c", "src/evict/census_channel.c")
+@long("src/model/evict/census.c", "src/model/evict/census_channel.c")
 def test_the_limit_holds_over_splits_and_restarts():
     cluster = Members(3, more=PATIENT).start()
     configure(cluster.nodes[0], 2 * MIB)
@@ -267,7 +267,7 @@ def test_the_limit_holds_over_splits_and_restarts():
     check_flood(cluster.nodes[1:], 2 * MIB)
 
 
-@long("src/evict/disk_limit.c", "src/node/node_eviction.c", "src/disk/reclaim.c")
+@long("src/model/evict/disk_limit.c", "src/node/node_eviction.c", "src/cluster/disk/reclaim.c")
 def test_a_filling_disk_evicts():
     with Disk(512) as disk:
         node = Server(data=disk.data, node_options=PATIENT).start()

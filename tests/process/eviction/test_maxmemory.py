@@ -235,7 +235,7 @@ def test_an_edited_unit_holds() -> None:
     check_limits(Server(), ("2gb", 2 << 30), ("2g", 2 * 10**9), ("2gb", 2 << 30))
 
 
-@long("src/gateway/catalog/limit.c", "src/config/amount.c")
+@long("src/gateway/catalog/limit.c", "src/base/config/amount.c")
 def test_an_upgrade_keeps_a_limit_in_the_old_units() -> None:
     old = binary_of(VERSION_0_2)
     check_limits(Server(old), *[("2g", 2 << 30)] * 3, ("2000m", 2 * 10**9))
@@ -264,7 +264,7 @@ def test_a_load_is_neither_denied_nor_evicted():
     check_eq(node.call("DBSIZE"), 50, "keys")
 
 
-@long("src/evict/census.c", "src/node/node_eviction.c")
+@long("src/model/evict/census.c", "src/node/node_eviction.c")
 def test_new_settings_on_a_short_disk_begin_with_a_small_step():
     def is_short():
         disk.grow((shutil.disk_usage(disk.path).used + 26 * MIB) // MIB)

@@ -241,7 +241,7 @@ def test_the_lock_outlasts_a_node_that_dies():
     outlast(signal.SIGKILL, 3000)
 
 
-@long("src/verbs/lock.c", "src/verbs/net/ask.c")
+@long("src/program/verbs/lock.c", "src/program/verbs/net/ask.c")
 def test_the_lock_outlasts_a_node_that_hangs():
     outlast(signal.SIGSTOP, 8000)
 

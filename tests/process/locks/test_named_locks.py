@@ -546,7 +546,7 @@ def test_restarts_and_a_new_cluster() -> None:
     check(later < acquire(anew.nodes[0], NAME, "me"), "the token of a cluster that is built anew")
 
 
-@long("src/lock")
+@long("src/model/lock")
 def test_an_upgrade() -> None:
     """The counter rises with the level. L23: a later exchange of each node keeps the lock."""
     cluster = Cluster(groups=GROUPS, more=PATIENT)

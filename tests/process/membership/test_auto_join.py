@@ -193,7 +193,7 @@ def test_a_second_cluster_gives_way() -> None:
     dataset.verify(founders[0])
 
 
-@long("src/cluster/identity/rivals.c", "src/peer/peers_connect.c")
+@long("src/cluster/identity/rivals.c", "src/replication/peer/peers_connect.c")
 def test_members_call_the_addresses_of_removed_founders() -> None:
     cluster = three_zones()
     founders, other = cluster.nodes[:3], cluster.nodes[3]
@@ -279,7 +279,7 @@ def test_new_directories_wait_for_a_founder_that_is_down() -> None:
     dataset.verify(third)
 
 
-@long("src/cluster/members/auto_join.c", "src/peer/peers_connect.c")
+@long("src/cluster/members/auto_join.c", "src/replication/peer/peers_connect.c")
 def test_a_later_member_keeps_new_founders_from_founding() -> None:
     cluster = Pods().start()
     founders = list(cluster.nodes)

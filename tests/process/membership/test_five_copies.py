@@ -75,7 +75,7 @@ def test_what_cannot_be_done_is_refused() -> None:
     check_says(local.stderr, "needs --nodes 5")
 
 
-@long("src/placement/redundancy.c", "src/cluster/map/")
+@long("src/planning/placement/redundancy.c", "src/cluster/map/")
 def test_the_option_counts_when_it_changes() -> None:
     cluster = Members(3, 2).start()
     first, second, _ = cluster.nodes
@@ -97,7 +97,7 @@ def test_the_option_counts_when_it_changes() -> None:
     data.verify(first)
 
 
-@long("src/verbs/copies.c", "src/consensus/members.c")
+@long("src/program/verbs/copies.c", "src/replication/consensus/members.c")
 def test_going_back_just_after_two_failures_stops_no_group() -> None:
     cluster = Members(5, 16, FIVE).start()
     first = cluster.nodes[0]
@@ -112,7 +112,7 @@ def test_going_back_just_after_two_failures_stops_no_group() -> None:
     data.verify(cluster.nodes[4])
 
 
-@long("src/placement/founding.c", "src/main/siblings/")
+@long("src/planning/placement/founding.c", "src/program/main/siblings/")
 def test_three_servers_of_two_nodes_begin_with_five_voters() -> None:
     first, second, _ = made = servers([2, 2, 2], [*FIVE, "--requirepass", "secret"])
     for server in made:
@@ -134,7 +134,7 @@ def test_three_servers_of_two_nodes_begin_with_five_voters() -> None:
     check_eq(second.call("GET", "first"), b"1", "the first write")
 
 
-@long("src/placement/", "src/consensus/")
+@long("src/planning/placement/", "src/replication/consensus/")
 def test_each_pair_may_fail() -> None:
     for groups in (1, 16):
         cluster = Members(5, groups, FIVE).start()
@@ -147,7 +147,7 @@ def test_each_pair_may_fail() -> None:
             node.kill()
 
 
-@long("src/consensus/members.c", "src/cluster/members/")
+@long("src/replication/consensus/members.c", "src/cluster/members/")
 def test_two_nodes_are_rebuilt_at_once_and_two_are_replaced() -> None:
     cluster = Members(5, 2, FIVE).start()
     data = Dataset(cluster.nodes[0], 60, 10)

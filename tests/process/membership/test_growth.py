@@ -89,7 +89,7 @@ def test_what_cannot_split() -> None:
     check_says(cluster.nodes[0].verb("split", status=1), "node 2 has --store mem")
 
 
-@long("src/cluster/", "src/placement/")
+@long("src/cluster/", "src/planning/placement/")
 def test_options_and_transactions_keep_six_nodes_from_splitting() -> None:
     cluster = Members(1, 1, ["--split-after", "1h"]).start()
     first = cluster.nodes[0]
@@ -110,7 +110,7 @@ def test_options_and_transactions_keep_six_nodes_from_splitting() -> None:
     wait_splits(cluster, "none: node 7 has --split off")
 
 
-@long("src/gateway/session/sample.c", "src/placement/splits.c", "src/data/traffic.c")
+@long("src/gateway/session/sample.c", "src/planning/placement/splits.c", "src/model/data/traffic.c")
 def test_only_strict_pipelines_keep_six_nodes_from_splitting() -> None:
     cluster = Members(3, None, ["--split-after", "1h"]).start()
     writes = [("SET", f"key{number}", 1) for number in range(5000)]
@@ -155,7 +155,7 @@ def does_its_part(node: Member) -> bool:
     return leads and share_of(node) <= SLOTS_SHARE_MAX and node.status()["healthy"] == 1
 
 
-@long("src/cluster/", "src/disk/", "src/node/", "src/placement/")
+@long("src/cluster/", "src/cluster/disk/", "src/node/", "src/planning/placement/")
 def test_nine_nodes_share_what_three_held() -> None:
     cluster = Members(3).start()
     founders = list(cluster.nodes)
@@ -222,12 +222,12 @@ def grow_and_shrink(cluster: Members, nodes: int, groups: int) -> None:
     wait_splits(cluster, f"none: {groups} groups are enough for 5 nodes")
 
 
-@long("src/cluster/", "src/gateway/", "src/node/", "src/placement/", "src/shard/")
+@long("src/cluster/", "src/gateway/", "src/node/", "src/planning/placement/", "src/shard/")
 def test_three_nine_five_nodes_with_a_password() -> None:
     grow_and_shrink(Members(3, None, [*QUICK, "--requirepass", "secret"]).start(), 9, 16)
 
 
-@long("src/cluster/", "src/node/", "src/placement/")
+@long("src/cluster/", "src/node/", "src/planning/placement/")
 def test_three_nine_five_nodes_from_released_directories() -> None:
     cluster, folder = Members(3, None, QUICK), unpack(RELEASED, "three")
     cluster.keys = {1: "ready"}  # The usual probe would overwrite a key of these directories.
@@ -245,7 +245,7 @@ def test_three_nine_five_nodes_from_released_directories() -> None:
         check_state(node, state)
 
 
-@long("src/cluster/", "src/node/", "src/placement/")
+@long("src/cluster/", "src/node/", "src/planning/placement/")
 def test_sixteen_founded_groups_split_across_a_rolling_restart() -> None:
     cluster = Members(6, None, QUICK).start()
     wait_splits(cluster, "none: 16 groups are enough for 6 nodes")

@@ -53,7 +53,7 @@ def test_a_host_is_lost_right_after_the_first_write() -> None:
     data.verify(last)
 
 
-@long("src/cluster/", "src/consensus/", "src/placement/")
+@long("src/cluster/", "src/replication/consensus/", "src/planning/placement/")
 def test_two_hosts_grow_to_three_and_a_sibling_takes_over_under_load() -> None:
     cluster = listed("aabb").start()
     first, second = cluster.nodes[:2]
@@ -75,7 +75,7 @@ def test_two_hosts_grow_to_three_and_a_sibling_takes_over_under_load() -> None:
     load.finish().verify(third, "with two of five nodes")
 
 
-@long("src/cluster/", "src/consensus/", "src/placement/")
+@long("src/cluster/", "src/replication/consensus/", "src/planning/placement/")
 def test_both_nodes_of_a_host_are_rebuilt_with_five_copies() -> None:
     cluster = listed("aabbc")
     for node in cluster.nodes:

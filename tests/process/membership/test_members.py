@@ -55,7 +55,7 @@ def grow_and_shrink(cluster: Members) -> None:
     check_eq(cluster.stop_all(), [0, 0], "exit status")
 
 
-@long("src/cluster/", "src/node/", "src/placement/")
+@long("src/cluster/", "src/node/", "src/planning/placement/")
 def test_one_three_five_three_nodes() -> None:
     grow_and_shrink(Members(1).start())
 
@@ -93,12 +93,12 @@ def test_two_commands_replace_a_lost_machine() -> None:
     replace_lost(Members(3, groups=4).start(), is_address_same=False)
 
 
-@long("src/cluster/", "src/node/", "src/placement/")
+@long("src/cluster/", "src/node/", "src/planning/placement/")
 def test_the_new_machine_has_the_address_of_the_lost_one() -> None:
     replace_lost(Members(3).start(), is_address_same=True)
 
 
-@long("src/cluster/", "src/placement/")
+@long("src/cluster/", "src/planning/placement/")
 def test_a_fourth_node_takes_the_place_of_a_dead_one() -> None:
     """Nobody gives a command, and nothing is copied."""
     cluster = Members(3).start()
@@ -123,7 +123,7 @@ def test_a_fourth_node_takes_the_place_of_a_dead_one() -> None:
     verify(cluster, dataset)
 
 
-@long("src/cluster/", "src/placement/")
+@long("src/cluster/", "src/planning/placement/")
 def test_copies_are_made_anew_after_down_out() -> None:
     cluster = Members(4, groups=4, more=["--down-out", f"{DOWN_OUT_SECONDS}s"]).start()
     dataset, history = fill_up(cluster), History(cluster)
@@ -159,7 +159,7 @@ def snapshots_after_missing(cluster: Members, node: Member, mib: int) -> int:
     return taken
 
 
-@long("src/consensus/", "src/snapshot/")
+@long("src/replication/consensus/", "src/shard/snapshot/")
 def test_a_node_that_returns_copies_only_the_difference() -> None:
     """The others keep it in a quarter of --buffer-memory, even when their logs have dropped it."""
     small = ["--buffer-memory", "128mb", "--cache-memory", "8mb", "--log-size", "4mb"]
@@ -201,7 +201,7 @@ def test_nodes_come_back_under_other_addresses() -> None:
     verify(cluster, dataset)
 
 
-@long("src/cluster/", "src/placement/")
+@long("src/cluster/", "src/planning/placement/")
 def test_a_joined_node_is_rebuilt() -> None:
     cluster = Members(1, groups=2).start()
     dataset, _, third = fill_up(cluster), cluster.join(), cluster.join()

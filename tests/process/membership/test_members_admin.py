@@ -102,7 +102,7 @@ def test_the_transaction_of_a_removed_node_is_ended() -> None:
 # ---- what is shown -------------------------------------------------------------------------------
 
 
-@long("src/cluster/", "src/placement/")
+@long("src/cluster/", "src/planning/placement/")
 def test_four_and_five_founders_have_one_group() -> None:
     for count in (4, 5):
         cluster = Members(count).start()

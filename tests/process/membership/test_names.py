@@ -86,7 +86,7 @@ def test_a_guest_announces_what_others_can_call() -> None:
     await_map(first, f"{guest.peer} [fd00::1]:1 - {guest.name}\\nendpoints - [fd00::1]:2 -")
 
 
-@long("src/cluster/members/reachability.c", "src/peer/")
+@long("src/cluster/members/reachability.c", "src/replication/peer/")
 def test_a_node_that_nobody_can_call_says_so() -> None:
     lonely = founders(*WILDCARDS)
     for node in lonely[:2]:
@@ -106,7 +106,7 @@ def test_a_node_that_nobody_can_call_says_so() -> None:
     lonely[1].await_log(f"no founder has reached this node at {lonely[1].peer}")
 
 
-@long("adapters/uv/", "src/peer/")
+@long("adapters/uv/", "src/replication/peer/")
 def test_look_ups_may_take_ten_seconds() -> None:
     nodes, guest = founders(*WILDCARDS), Machine()
     names.delays.update({node.name: 10 for node in nodes})
@@ -162,7 +162,7 @@ def test_a_rolling_restart_moves_from_numbers_to_names() -> None:
     move_to_names(BINARY)
 
 
-@long("src/placement/map_text.c", "src/base/level.h")
+@long("src/planning/placement/map_text.c", "src/base/level.h")
 def test_a_rolling_upgrade_moves_from_numbers_to_names() -> None:
     move_to_names(released.binary_of(released.VERSION_0_1))
 

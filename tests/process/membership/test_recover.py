@@ -20,7 +20,11 @@ from released import binary_of
 from small_disk import Disk
 
 WATCHDOG_SECONDS = 280
-SOURCES = ("src/recovery/", "src/gateway/catalog/recovery.c", "src/shard/upkeep/recovery.c")
+SOURCES = (
+    "src/planning/recovery/",
+    "src/gateway/catalog/recovery.c",
+    "src/shard/upkeep/recovery.c",
+)
 ACCEPT = ["--accept-loss", "--lock-delay", "0"]
 ROW = r"group (\d+), slots \d+-\d+: node \d+ .* writes after (\S+ \S+) UTC"
 

@@ -86,7 +86,7 @@ def test_one_port_never_has_two_clusters() -> None:
         data.verify(server)
 
 
-@long("src/main/", "adapters/uv/uv_shared", "src/config/options_siblings")
+@long("src/program/main/", "adapters/uv/uv_shared", "src/base/config/options_siblings")
 def test_all_ports_and_budgets() -> None:
     (server,) = servers([2], [*node_files(), "--tls-cluster", "yes", "--log-format", "json"])
     tls, zookeeper, http, cluster = range(server.port + 1, server.port + 5)
@@ -119,7 +119,7 @@ def test_all_ports_and_budgets() -> None:
     check_eq([admit(), admit()], [7, 7], "the clients of both nodes")
 
 
-@long("src/main/", "adapters/uv/uv_shared")
+@long("src/program/main/", "adapters/uv/uv_shared")
 def test_a_stalled_node_gets_no_connections() -> None:
     (server,) = start(servers([3]))
     stalled = server.node_of(2)
@@ -137,7 +137,7 @@ def test_a_stalled_node_gets_no_connections() -> None:
     server.wait_serving(3)
 
 
-@long("src/main/")
+@long("src/program/main/")
 def test_a_halted_node_waits_for_its_rebuild() -> None:
     (server,) = start(servers([3]))
     folder, old = Path(server.data, "sibling.2"), Path(temp_dir(), "old")
@@ -165,7 +165,7 @@ def test_a_halted_node_waits_for_its_rebuild() -> None:
     guest.check_refuses("sibling_halted", HALTED)
 
 
-@long("src/main/")
+@long("src/program/main/")
 def test_a_node_that_cannot_drain_keeps_its_files() -> None:
     (server,) = start(servers([4]))
     data = Dataset(server, 20, 100)
@@ -181,7 +181,7 @@ def test_a_node_that_cannot_drain_keeps_its_files() -> None:
     data.verify(server)
 
 
-@long("src/main/", "src/consensus/members", "src/placement/map_edit")
+@long("src/program/main/", "src/replication/consensus/members", "src/planning/placement/map_edit")
 def test_a_lone_server_goes_back_to_one_node() -> None:
     (server,) = start(servers([4], ["--groups", "8"]))
     data = Dataset(server, 100, 100)
@@ -195,7 +195,7 @@ def test_a_lone_server_goes_back_to_one_node() -> None:
         check_eq(server.call("PUBLISH", "channel", "text"), 0, "a message")
 
 
-@long("src/main/", "src/cluster/map/")
+@long("src/program/main/", "src/cluster/map/")
 def test_an_interrupted_fall() -> None:
     first, second, third = start(servers([3, 1, 1], ["--groups", "4"]))
     data = Dataset(first, 100, 1000)
@@ -228,7 +228,7 @@ def test_an_interrupted_fall() -> None:
     data.verify(first)
 
 
-@long("src/config/options_siblings", "src/cluster/map/")
+@long("src/base/config/options_siblings", "src/cluster/map/")
 def test_servers_on_loopback_are_hosts() -> None:
     made = servers([3, None, None], ["--groups", "4"])
     for server in made:
@@ -241,7 +241,7 @@ def test_servers_on_loopback_are_hosts() -> None:
     data.verify(second)
 
 
-@long("src/main/", "src/verbs/order")
+@long("src/program/main/", "src/program/verbs/order")
 def test_the_operator_removes_nodes() -> None:
     first, second, _ = start(servers([2, 2, 1]))
     data = Dataset(first, 20, 100)
@@ -259,7 +259,7 @@ def test_the_operator_removes_nodes() -> None:
     data.verify(second)
 
 
-@long("src/main/", "src/cluster/members/")
+@long("src/program/main/", "src/cluster/members/")
 def test_a_lost_volume() -> None:
     made = servers([2, 1, 1], ["--auto-join", "--await-init", "--requirepass", "old"])
     for server in made:
@@ -278,7 +278,7 @@ def test_a_lost_volume() -> None:
     data.verify(made[0])
 
 
-@long("src/main/siblings/")
+@long("src/program/main/siblings/")
 def test_a_recovery_ends_a_removal() -> None:
     first, second, third = start(servers([2, 1, 1], ["--groups", "4"]))
     data = Dataset(first, 20, 100)
@@ -300,7 +300,7 @@ def test_a_recovery_ends_a_removal() -> None:
     data.verify(first)
 
 
-@long("src/main/")
+@long("src/program/main/")
 def test_rescue_backup_and_restore() -> None:
     (server,) = start(servers([4], ["--groups", "8"]))
     data = Dataset(server, 100, 100)
@@ -317,7 +317,7 @@ def test_rescue_backup_and_restore() -> None:
     data.verify(fresh)
 
 
-@long("src/main/siblings/")
+@long("src/program/main/siblings/")
 def test_new_siblings_wait_for_the_upgrade() -> None:
     first, second, old = servers([2, None, None])
     old.binary = binary_of(18)

@@ -38,7 +38,7 @@ def test_the_verbs_show_bytes() -> None:
     check(0 < row["disk_free_bytes"] <= row["disk_total_bytes"], f"the disk: {row}")
 
 
-@long("src/keyspace/", "src/cluster/")
+@long("src/model/keyspace/", "src/cluster/")
 def test_old_keys_are_counted() -> None:
     """Deleting each key takes away what the pass has added, and leaves only FENCEMIN's marks."""
     cluster = open_cluster(unpack(LEVEL, "three"))
@@ -58,7 +58,7 @@ def test_old_keys_are_counted() -> None:
     check_eq(cluster.stop_all(), [0, 0, 0], "exit status")
 
 
-@long("src/keyspace/", "src/cluster/")
+@long("src/model/keyspace/", "src/cluster/")
 def test_a_split_divides_the_bytes() -> None:
     node = Members(3, None, ["--log-size", "2mb"]).start().nodes[0]
     node.call("FLUSHALL")
@@ -93,7 +93,7 @@ def wait_at_rest(store: Path) -> None:
     wait_until(is_unchanged, SETTLE_SECONDS, "the store is at rest")
 
 
-@long("src/placement/", "src/cluster/", "src/disk/")
+@long("src/planning/placement/", "src/cluster/", "src/cluster/disk/")
 def test_a_small_disk_gets_less() -> None:
     cluster = Members(3, GROUPS, ["--log-size", "2mb", "--disk-reserve", "8mb"]).start()
     first = cluster.nodes[0]

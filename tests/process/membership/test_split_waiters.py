@@ -22,7 +22,7 @@ def split_all(cluster: Members) -> None:
         cluster.wait_healthy()
 
 
-@long("src/lock/", "src/wait/", "src/gateway/locker/")
+@long("src/model/lock/", "src/messaging/wait/", "src/gateway/locker/")
 def test_holders_and_waiters() -> None:
     cluster = Members(3).start()
     first, second, third = cluster.nodes
@@ -63,7 +63,7 @@ def test_a_split_waits_for_fewer_locks() -> None:
     check_eq(info(node)["groups"], 2, "groups")
 
 
-@long("src/notify/")
+@long("src/messaging/notify/")
 def test_each_event_comes_once() -> None:
     """A subscriber may still hear of the writes that probed the new cluster, in database 0."""
     cluster = Members(6).start()

@@ -171,7 +171,7 @@ def join_with_a_crash(history: History, choose: Callable[[Facts], int]) -> list[
     return undone
 
 
-@long("lib/", "src/cluster/", "src/node/", "src/placement/")
+@long("lib/", "src/cluster/", "src/node/", "src/planning/placement/")
 def test_three_six_four_nodes_under_load() -> None:
     slow = ["--snapshot-rate", "4mb", "--cache-memory", "8mb", "--log-size", "2mb"]
     cluster = Members(3, 32, [*slow, "--down-out", "5s"]).start()
@@ -208,7 +208,7 @@ def test_three_six_four_nodes_under_load() -> None:
     dataset.verify(cluster.living()[-1])
 
 
-@long("lib/", "src/cluster/", "src/node/", "src/placement/")
+@long("lib/", "src/cluster/", "src/node/", "src/planning/placement/")
 def test_an_outage_copies_nothing_and_the_leaders_come_back() -> None:
     cluster = Members(4, 8, QUICK).start()
     cluster.wait_planned()
@@ -225,7 +225,7 @@ def test_an_outage_copies_nothing_and_the_leaders_come_back() -> None:
     check_eq((copies_at(first), copies_made(cluster)), (before, 0), "the copies, and new ones")
 
 
-@long("lib/", "src/cluster/", "src/node/", "src/placement/")
+@long("lib/", "src/cluster/", "src/node/", "src/planning/placement/")
 def test_restarts_with_another_weight_and_in_zones() -> None:
     cluster = Members(5, 12, QUICK).start()
     dataset, first = Dataset(cluster.nodes[0], 200, 100), cluster.nodes[0]
@@ -283,7 +283,7 @@ def test_two_busy_groups_get_different_leaders() -> None:
     wait_even(cluster)
 
 
-@long("lib/", "src/cluster/", "src/node/", "src/placement/")
+@long("lib/", "src/cluster/", "src/node/", "src/planning/placement/")
 def test_a_brief_load_moves_no_leader() -> None:
     took = load_two_groups(Members(3, 6, QUICK).start())
     check(took > (HOT_ROUNDS - 1) * ROUND_SECONDS, f"a load of {took:.1f} s has moved a leader")
@@ -345,7 +345,7 @@ def test_ring_foretells_a_join_and_a_removal() -> None:
     check_ring(Members(3, 8).start(), [["--zone", ODD_ZONE, "--weight", "2"]])
 
 
-@long("lib/", "src/cluster/", "src/node/", "src/placement/")
+@long("lib/", "src/cluster/", "src/node/", "src/planning/placement/")
 def test_ring_for_seven_unequal_nodes() -> None:
     joins = [[], ["--weight", "2"], ["--zone", ODD_ZONE, "--host", "other"]]
     check_ring(Members(4, 16).start(), joins)

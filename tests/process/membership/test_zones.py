@@ -48,7 +48,7 @@ def test_a_far_node_leads_only_while_its_zone_is_preferred() -> None:
         check_eq(first.about(far)["preferred"], 0, "preferred after --undo")
 
 
-@long("src/cluster/", "src/doctor/")
+@long("src/cluster/", "src/planning/doctor/")
 def test_the_doctor_names_a_far_leader() -> None:
     with Distant(3, 1, ["--spread-after", "1h", "--election-timeout", "2s"]) as cluster:
         cluster.start()

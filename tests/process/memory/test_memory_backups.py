@@ -17,7 +17,7 @@ def tool(cluster: Cluster, *args: str, status: int = 0) -> str:
     return done.stderr
 
 
-@long("src/env/shares", "src/backup/feed")
+@long("src/base/env/shares", "src/program/backup/feed")
 def test_a_restore_and_a_backup_fit_into_256_mib() -> None:
     with contained([1024], groups=1) as source:
         file = temp_dir() + "/backup"
@@ -33,7 +33,7 @@ def test_a_restore_and_a_backup_fit_into_256_mib() -> None:
         heavy.crash(cluster)
 
 
-@long("src/env/shares", "src/backup/preflight")
+@long("src/base/env/shares", "src/program/backup/preflight")
 def test_a_restore_refuses_an_element_that_is_too_large() -> None:
     with contained([1024], groups=1) as source, contained([256], groups=1) as target:
         file = temp_dir() + "/backup"

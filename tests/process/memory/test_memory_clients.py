@@ -9,7 +9,7 @@ from containers import contained
 from lib import check_eq, long, run
 
 
-@long("src/env/shares", "src/shard/reads/", "src/front/budget")
+@long("src/base/env/shares", "src/shard/reads/", "src/ports/front/budget")
 def test_slow_readers_fit_into_256_mib() -> None:
     with contained([256] * 3, groups=16) as cluster:
         heavy.fill(cluster, 32)
@@ -18,7 +18,7 @@ def test_slow_readers_fit_into_256_mib() -> None:
         heavy.check_equal(cluster)
 
 
-@long("src/env/shares", "src/front/budget")
+@long("src/base/env/shares", "src/ports/front/budget")
 def test_all_clients_at_once_fit_into_256_mib() -> None:
     with contained([256] * 3, groups=1) as cluster, ExitStack() as stack:
         node = cluster.nodes[0]

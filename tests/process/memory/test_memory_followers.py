@@ -7,7 +7,7 @@ from containers import MIB, check_refused, contained
 from lib import long, run, wait_until
 
 
-@long("src/env/shares", "src/node/node_memory", "src/consensus/replica_pull")
+@long("src/base/env/shares", "src/node/node_memory", "src/replication/consensus/replica_pull")
 def test_a_small_follower_catches_up_with_large_leaders() -> None:
     with contained([8192, 8192, 256], groups=16) as cluster:
         *large, small = cluster.nodes
@@ -22,7 +22,7 @@ def test_a_small_follower_catches_up_with_large_leaders() -> None:
         heavy.check_equal(cluster)
 
 
-@long("src/env/shares", "src/node/node_memory")
+@long("src/base/env/shares", "src/node/node_memory")
 def test_a_snapshot_fits_into_256_mib() -> None:
     with contained([256] * 3, groups=1) as cluster:
         cluster.nodes[2].kill()
@@ -32,7 +32,7 @@ def test_a_snapshot_fits_into_256_mib() -> None:
         heavy.check_equal(cluster)
 
 
-@long("src/env/shares", "src/node/node_start")
+@long("src/base/env/shares", "src/node/node_start")
 def test_a_log_that_is_larger_than_the_memory_is_replayed() -> None:
     with contained([256], groups=1, more=["--log-size", "1gb"]) as cluster:
         # So short a row never fills a memtable, whose flush would shorten the replay.

@@ -7,21 +7,21 @@ from containers import MIB, contained
 from lib import check_eq, long, run
 
 
-@long("src/env/shares")
+@long("src/base/env/shares")
 def test_values_of_64_mib_fit_into_1_gib() -> None:
     with contained([1024] * 3, groups=16) as cluster:
         heavy.values(cluster, 64 * MIB, writers=3, readers=9)
         heavy.crash(cluster)
 
 
-@long("src/env/shares")
+@long("src/base/env/shares")
 def test_scripts_and_slow_readers_fit_into_1_gib() -> None:
     with contained([1024] * 3, groups=1) as cluster:
         heavy.scripts(cluster)
         heavy.slow_readers(cluster, 200, 900_000)
 
 
-@long("src/env/shares", "src/store/engine_rocks_options")
+@long("src/base/env/shares", "src/storage/store/engine_rocks_options")
 def test_elements_and_copies_fit_into_1_gib() -> None:
     with contained([1024], groups=16) as cluster:
         heavy.elements(cluster, 20)
@@ -30,7 +30,7 @@ def test_elements_and_copies_fit_into_1_gib() -> None:
         heavy.crash(cluster)
 
 
-@long("src/env/shares")
+@long("src/base/env/shares")
 def test_elements_of_64_mib_fit_into_2_gib() -> None:
     """The manifests for containers have this limit."""
     with contained([2048], groups=16) as cluster:

@@ -80,17 +80,17 @@ def refuse_all(groups: int) -> None:
             check_eq(client.pipeline(shrinking), [1000, "OK", "OK", ROUNDS - 1, 2], "what fits")
 
 
-@long("src/env/shares", "src/keyspace/budget")
+@long("src/base/env/shares", "src/model/keyspace/budget")
 def test_large_keys_of_one_group_fit_into_256_mib() -> None:
     refuse_all(1)
 
 
-@long("src/env/shares", "src/keyspace/budget")
+@long("src/base/env/shares", "src/model/keyspace/budget")
 def test_large_keys_of_16_groups_fit_into_256_mib() -> None:
     refuse_all(16)
 
 
-@long("src/keyspace/budget")
+@long("src/model/keyspace/budget")
 def test_a_list_is_trimmed_in_place_if_no_copy_fits() -> None:
     with contained([256], groups=1) as cluster:
         push = [("RPUSH", LIST, *[bytes(MIB // 8)] * 8)]

@@ -17,12 +17,12 @@ def transact(limit_mib: int, groups: int, mib: int, keys: int) -> None:
         heavy.crash(cluster)
 
 
-@long("src/env/shares", "src/command/growth")
+@long("src/base/env/shares", "src/command/growth")
 def test_transactions_of_one_group_fit_into_256_mib() -> None:
     transact(256, 1, 9, 65_000)
 
 
-@long("src/env/shares", "src/command/growth")
+@long("src/base/env/shares", "src/command/growth")
 def test_transactions_of_16_groups_fit_into_256_mib() -> None:
     transact(256, 16, 9, 65_000)
 

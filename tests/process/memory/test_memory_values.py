@@ -7,7 +7,7 @@ from containers import MIB, contained
 from lib import long, run
 
 
-@long("src/env/shares", "src/node/node_memory")
+@long("src/base/env/shares", "src/node/node_memory")
 def test_the_largest_values_of_16_groups_fit_into_256_mib() -> None:
     with contained([256] * 3, groups=16) as cluster:
         heavy.fill(cluster, 32)

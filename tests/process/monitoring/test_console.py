@@ -177,7 +177,7 @@ def test_commands_list_slow_commands_events_and_some_locks() -> None:
     check_eq({row["node"] for row in first.table("SLOWLOG")}, {1}, "nodes that answer")
 
 
-@long("src/console/", "src/http/")
+@long("src/node/console/", "src/node/http/")
 def test_a_join_shows_its_progress() -> None:
     cluster = Members(1, more=["--snapshot-rate", str(256 * KIB), "--cache-memory", "8mb"])
     seen: set[int] = set()
@@ -197,7 +197,7 @@ def test_a_join_shows_its_progress() -> None:
         page.wait_for("#events", "node changed")
 
 
-@long("src/console/", "src/http/")
+@long("src/node/console/", "src/node/http/")
 def test_panels_fail_one_by_one_and_recover() -> None:
     cluster = Members(3, more=["--requirepass", "secret"])
     first, second, third = cluster.nodes
@@ -232,7 +232,7 @@ def test_panels_fail_one_by_one_and_recover() -> None:
         page.wait_for("#nodes:not(.stale)", third.address())
 
 
-@long("src/console/")
+@long("src/node/console/")
 def test_many_groups_on_a_phone_by_keyboard_and_hidden() -> None:
     with Page(viewport={"width": 360, "height": 740}, colorScheme="dark") as page:
         open_with_stopped_clock(page, start_with_console(Members(1, groups=1024)))
@@ -256,7 +256,7 @@ def test_many_groups_on_a_phone_by_keyboard_and_hidden() -> None:
         wait_until(lambda: page.do("requests"), PATIENCE_SECONDS, "the tab polls again")
 
 
-@long("src/console/")
+@long("src/node/console/")
 def test_rates_and_quantiles_leave_out_restarted_nodes() -> None:
     script = """import("./history.js").then(({ record, samples, rate, quantile }) => {
         const node = (node, uptime_ms, reads, read_latency) => ({

@@ -232,7 +232,7 @@ def test_a_disk_that_fills() -> None:
         node.kill()
 
 
-@long("src/doctor/", "src/node/report/doctor.c")
+@long("src/planning/doctor/", "src/node/report/doctor.c")
 def test_a_skewed_clock_and_a_port_without_room() -> None:
     cluster = Cluster(groups=1)
     first, second, _ = cluster.nodes
@@ -245,7 +245,7 @@ def test_a_skewed_clock_and_a_port_without_room() -> None:
         await_finding(first, "maxclients-reached", "broken", [2])
 
 
-@long("src/doctor/", "src/node/report/doctor.c")
+@long("src/planning/doctor/", "src/node/report/doctor.c")
 def test_a_slow_disk() -> None:
     cluster = SlowCluster().start()
     slow = follower_of(cluster)
@@ -258,7 +258,7 @@ def test_a_slow_disk() -> None:
         await_none(slow)
 
 
-@long("src/doctor/", "src/cluster/members/outages.c")
+@long("src/planning/doctor/", "src/cluster/members/outages.c")
 def test_a_replica_that_lags_and_cannot_vote() -> None:
     cluster = HangingCluster().start()
     wait_healthy(cluster.nodes)
@@ -270,7 +270,7 @@ def test_a_replica_that_lags_and_cannot_vote() -> None:
     await_finding(follower, "no-leader", "broken", [node.number for node in cluster.living()])
 
 
-@long("src/doctor/", "src/verbs/doctor.c")
+@long("src/planning/doctor/", "src/program/verbs/doctor.c")
 def test_a_transaction_that_waits_for_a_disk() -> None:
     cluster = HangingCluster()
     cluster.nodes, cluster.groups = cluster.nodes[:1], 2
@@ -285,7 +285,7 @@ def test_a_transaction_that_waits_for_a_disk() -> None:
     wait_until(lambda: "old-transaction" not in by_verb(node), WAIT_SECONDS, "it ends by itself")
 
 
-@long("src/doctor/", "src/verbs/doctor.c")
+@long("src/planning/doctor/", "src/program/verbs/doctor.c")
 def test_hanging_nodes() -> None:
     first, *others = Members(3).start().nodes
     for node in others:
@@ -299,7 +299,7 @@ def test_hanging_nodes() -> None:
     await_none(first)
 
 
-@long("src/doctor/", "src/verbs/doctor.c", "src/gateway/session/admission.c")
+@long("src/planning/doctor/", "src/program/verbs/doctor.c", "src/gateway/session/admission.c")
 def test_a_cluster_with_a_password_is_mended_and_then_lost() -> None:
     cluster = Members(3, more=["--requirepass", "secret"]).start()
     first, second, third = cluster.nodes
@@ -316,7 +316,7 @@ def test_a_cluster_with_a_password_is_mended_and_then_lost() -> None:
     await_finding(first, "majority-lost", "broken", [2, 4], *login)
 
 
-@long("src/doctor/", "src/verbs/doctor.c")
+@long("src/planning/doctor/", "src/program/verbs/doctor.c")
 def test_nodes_that_run_but_do_not_hear_each_other() -> None:
     cluster = Members(3).start()
     first, _, third = cluster.nodes
@@ -327,7 +327,7 @@ def test_nodes_that_run_but_do_not_hear_each_other() -> None:
     check_eq(by_verb(third).keys() - OF_STARVATION, {"link-down", "no-spare"}, "through node 3")
 
 
-@long("src/doctor/", "src/verbs/doctor.c")
+@long("src/planning/doctor/", "src/program/verbs/doctor.c")
 def test_machines_with_wildcard_addresses_and_one_that_is_cut_off() -> None:
     """Node 2 takes clients only on its own loopback address, which must not be called from afar."""
     script = """
@@ -361,7 +361,7 @@ def test_machines_with_wildcard_addresses_and_one_that_is_cut_off() -> None:
     check_eq(done.returncode, 0, f"status; {done.stdout} {done.stderr}")
 
 
-@long("src/doctor/", "src/verbs/doctor.c")
+@long("src/planning/doctor/", "src/program/verbs/doctor.c")
 def test_a_rolling_upgrade() -> None:
     cluster = Members(3)
     for node in cluster.nodes:

@@ -233,7 +233,7 @@ def test_verbs_pass_over_a_guest_and_a_full_node() -> None:
         check_eq(lock.returncode, 0, "the exit status of lock")
 
 
-@long("src/doctor/", "src/front/zookeeper/")
+@long("src/planning/doctor/", "src/ports/front/zookeeper/")
 def test_sessions_that_may_have_moved_on_are_not_called_expired() -> None:
     cluster = zk.Cluster().start()
     node = cluster.nodes[0]
@@ -245,7 +245,7 @@ def test_sessions_that_may_have_moved_on_are_not_called_expired() -> None:
     check("sessions-expire" not in findings(node), "no client has found its session ended")
 
 
-@long("src/doctor/")
+@long("src/planning/doctor/")
 def test_scripts_sessions_modes_and_idle_clients() -> None:
     port = free_port()
     node = Server(node_options=["--groups", "1", "--listen-zookeeper", f"{HOST}:{port}"]).start()

@@ -434,7 +434,7 @@ def test_a_request_that_trickles_is_cut_off():
     kept.expect(200, "/healthz")
 
 
-@long("adapters/mhd/", "src/http/", "src/gateway/session/inquiry.c", "src/node/readiness.c")
+@long("adapters/mhd/", "src/node/http/", "src/gateway/session/inquiry.c", "src/node/readiness.c")
 def test_waiting_requests_outlast_their_callers_an_outage_and_restarts():
     cluster = Cluster(groups=16)
     first, *others = [guarded(node) for node in cluster.nodes]

@@ -297,7 +297,7 @@ def watch_failures(groups, user):
     prometheus.await_alerts(lambda names: not names, "the end of all alerts")
 
 
-@long("install/monitoring/", "src/metrics/", "src/node/report/")
+@long("install/monitoring/", "src/base/metrics/", "src/node/report/")
 def test_prometheus_alerts_for_a_dead_node_and_a_lost_majority():
     watch_failures(16, None)
 

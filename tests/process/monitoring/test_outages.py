@@ -142,7 +142,9 @@ def test_an_outage_with_a_password():
     check_eq([len(lines(stopped, e)) for e in ("stopping node=3", "stopped took")], [1, 1], "stop")
 
 
-@long("src/cluster/members/outages.c", "src/gateway/session/outage.c", "src/verbs/net/ask.c")
+@long(
+    "src/cluster/members/outages.c", "src/gateway/session/outage.c", "src/program/verbs/net/ask.c"
+)
 def test_nodes_that_hang_and_a_survivor_that_restarts():
     cluster = Cluster(3, 16, PATIENT).start()
     survivor, *others = cluster.nodes

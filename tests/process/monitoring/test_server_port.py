@@ -114,7 +114,7 @@ def test_one_scrape_has_all_nodes_even_without_the_first() -> None:
     check_eq(site.server.stop(), 0, "exit status")
 
 
-@long("src/main/siblings/", "src/http/")
+@long("src/program/main/siblings/", "src/node/http/")
 def test_a_node_that_hangs_an_outage_and_fewer_nodes() -> None:
     site = Site([3, 1, 1])
     site.await_up(1, 1, 1)

@@ -53,7 +53,7 @@ def subscribe_to_all(cluster, node, kind=""):
     return client
 
 
-@long("src/pubsub/", "src/front/", "src/gateway/session/", "src/command/pubsub.c")
+@long("src/messaging/pubsub/", "src/ports/front/", "src/gateway/session/", "src/command/pubsub.c")
 def test_a_subscriber_of_very_many_topics_leaves():
     cluster = started()
     for kind, way in [("", "close"), ("p", "RESET"), ("p", "all"), ("s", "all"), ("", "names")]:
@@ -72,7 +72,7 @@ def test_a_subscriber_of_very_many_topics_leaves():
             await_topics(cluster.nodes, kind, 0)
 
 
-@long("src/pubsub/", "src/front/", "src/gateway/session/", "src/command/pubsub.c")
+@long("src/messaging/pubsub/", "src/ports/front/", "src/gateway/session/", "src/command/pubsub.c")
 def test_many_subscribers_come_and_leave_together():
     cluster = started()
     node = cluster.leader()
@@ -87,7 +87,7 @@ def test_many_subscribers_come_and_leave_together():
         await_topics(cluster.nodes, "", 0)
 
 
-@long("src/pubsub/", "src/front/", "src/gateway/session/", "src/command/pubsub.c")
+@long("src/messaging/pubsub/", "src/ports/front/", "src/gateway/session/", "src/command/pubsub.c")
 def test_nodes_greet_and_forget_a_node_with_very_many_topics():
     cluster = started()
     # The death of a leader would cause an election by itself.
@@ -131,7 +131,7 @@ def deliver_a_million(cluster, subscribers, publishers=1):
     await_topics(cluster.nodes, "", 0)
 
 
-@long("src/pubsub/", "src/front/", "src/gateway/session/", "src/command/pubsub.c")
+@long("src/messaging/pubsub/", "src/ports/front/", "src/gateway/session/", "src/command/pubsub.c")
 def test_transactions_with_a_million_deliveries():
     cluster = started()
     deliver_a_million(cluster, subscribers=100)
@@ -161,7 +161,7 @@ def read_tracked(cluster, client_count, reads, width, key_count=1_000_003):
         wait_until(lambda: info(node)["tracking_total_items"] == 0, WAIT_SECONDS, "no key is left")
 
 
-@long("src/notify/", "src/front/", "src/gateway/session/")
+@long("src/messaging/notify/", "src/ports/front/", "src/gateway/session/")
 def test_bursts_of_tracked_reads():
     cluster = started()
     read_tracked(cluster, client_count=1, reads=5000, width=100)

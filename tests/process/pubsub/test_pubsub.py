@@ -36,7 +36,7 @@ SUBSCRIPTIONS_BYTES = 32 * MIB
 SUBSCRIBE_NAMES = 16384
 MATCH_STEPS = 4_000_000
 PUBLISH_STEPS = 16_000_000
-PATTERN_STEPS = 4  # Trying a pattern at all costs so many steps (src/pubsub/topics.c).
+PATTERN_STEPS = 4  # Trying a pattern at all costs so many steps (src/messaging/pubsub/topics.c).
 
 MARK = "for _, key in ipairs(KEYS) do redis.call('SET', key, ARGV[2]) end "
 SAY = "redis.call('PUBLISH', ARGV[1], ARGV[2]) "
@@ -605,7 +605,7 @@ def check_a_deaf_subscriber_is_cut_off(cluster: Cluster) -> None:
         check(deaf.bytes_until_closed() < in_sockets, "the node kept the unread messages")
 
 
-@long("src/pubsub/")
+@long("src/messaging/pubsub/")
 def test_limits() -> None:
     cluster = started()
     check_names(cluster)

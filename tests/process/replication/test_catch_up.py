@@ -47,7 +47,7 @@ def applied(cluster, node):
     return {row["group"]: row["applied"] for row in cluster.rows(node, "GROUPS")}
 
 
-@long("src/consensus/", "src/snapshot/")
+@long("src/replication/consensus/", "src/shard/snapshot/")
 def test_a_node_that_missed_much_catches_up():
     cluster = Cluster(more=["--log-size", f"{LOG_MIB}mb", "--buffer-memory", "64mb"]).start()
     first, second, away = cluster.nodes
@@ -94,7 +94,7 @@ def test_a_node_that_missed_much_catches_up():
     check_eq(cluster.stop_all(), [0, 0, 0], "exit status")
 
 
-@long("src/consensus/", "src/snapshot/")
+@long("src/replication/consensus/", "src/shard/snapshot/")
 def test_one_snapshot_is_enough_under_heavy_writes():
     """The snapshot takes 30 s, and meanwhile much more is written than a leader may pin."""
     small = ["--buffer-memory", "64mb", "--cache-memory", "16mb", "--snapshot-rate", "512kb"]

@@ -82,7 +82,7 @@ def test_one_wrong_clock_moves_nothing():
     wrong.wait_said("clock_right")
 
 
-@long("src/clock/", "src/cluster/time.c")
+@long("src/replication/clock/", "src/cluster/time.c")
 def test_two_that_start_with_different_clocks_wait_for_the_third():
     cluster = Members(3, groups=16, more=["--requirepass", "secret"])
     clocks = Clocks(cluster.nodes)
@@ -99,7 +99,7 @@ def test_two_that_start_with_different_clocks_wait_for_the_third():
     first.wait_said("clock_off")
 
 
-@long("src/clock/", "src/cluster/time.c")
+@long("src/replication/clock/", "src/cluster/time.c")
 def test_the_doctor_names_a_dispute():
     cluster = Members(3)
     clocks = Clocks(cluster.nodes)
@@ -114,7 +114,7 @@ def test_the_doctor_names_a_dispute():
     cluster.wait_ready([first, second])
 
 
-@long("src/clock/", "src/cluster/time.c")
+@long("src/replication/clock/", "src/cluster/time.c")
 def test_two_nodes_move_only_together_and_start_with_the_earlier_clock():
     cluster = Members(2)
     clocks = Clocks(cluster.nodes)
@@ -131,7 +131,7 @@ def test_two_nodes_move_only_together_and_start_with_the_earlier_clock():
     await_finding(second, "clock-skew", "warning", [1, 2])
 
 
-@long("src/clock/", "src/cluster/time.c")
+@long("src/replication/clock/", "src/cluster/time.c")
 def test_two_of_five_that_boot_first_with_one_wrong_clock_wait_for_the_others():
     cluster = Members(5, groups=16, more=["--requirepass", "secret"])
     clocks = Clocks(cluster.nodes)
@@ -188,7 +188,7 @@ def test_a_time_that_has_run_ahead_is_set_back():
     check_restore(backup, token)
 
 
-@long("src/clock/", "src/shard/upkeep/rewind.c")
+@long("src/replication/clock/", "src/shard/upkeep/rewind.c")
 def test_an_upgrade_sets_the_time_of_a_released_build_back():
     cluster = Members(3, groups=16)
     for node in cluster.nodes:

@@ -30,7 +30,7 @@ def overload(node):
     print(f"node {node.number} wrote at {share:.2f} of the link")
 
 
-@long("src/consensus/", "src/peer/")
+@long("src/replication/consensus/", "src/replication/peer/")
 def test_each_value_crosses_a_full_link_once_and_nobody_is_elected():
     with Distant(3, more=["--requirepass", "secret"]) as cluster:
         cluster.links(70, MBIT)

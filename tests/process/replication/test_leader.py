@@ -114,7 +114,7 @@ def test_a_leader_that_dies() -> None:
     check_deaths(1)
 
 
-@long("src/consensus/", "src/gateway/router/")
+@long("src/replication/consensus/", "src/gateway/router/")
 def test_leaders_that_die_in_turn() -> None:
     check_deaths(KILLS)
 

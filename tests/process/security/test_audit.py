@@ -15,7 +15,7 @@ from lib import BINARY, check, check_eq, long, temp_dir, wait_until
 from members import Member, Members, check_says
 from small_disk import Disk
 
-WRITER = ("src/audit/", "adapters/uv/uv_appender.c", "src/main/audit_file.c")
+WRITER = ("src/security/audit/", "adapters/uv/uv_appender.c", "src/program/main/audit_file.c")
 HIDDEN = "(redacted)"
 CHANGE = ["CONFIG", "SET", "maxclients", 500]
 
@@ -116,7 +116,7 @@ def test_backups_and_scripts_hide_nothing() -> None:
     check(loss["dropped"] >= 95, f"{loss}")
 
 
-@long("src/gateway/session/audit.c", "src/backup/take.c")
+@long("src/gateway/session/audit.c", "src/program/backup/take.c")
 def test_a_follower_has_lines_for_full_backups_only() -> None:
     node, folder = Audited(), Path(temp_dir())
     check_eq(node.admin.call("CONFIG", "SET", "history-time", "1h"), "OK", "the history")
@@ -179,7 +179,7 @@ def test_no_node_starts_without_its_file() -> None:
     check(not file.exists(), "--check has made the file")
 
 
-@long("src/cluster/members/join.c", "src/peer/peers_connect.c")
+@long("src/cluster/members/join.c", "src/replication/peer/peers_connect.c")
 def test_a_node_that_joins_with_a_wrong_password() -> None:
     node = Audited()
     # Until its first map, a cluster turns each guest away before it looks at the password.
@@ -232,7 +232,7 @@ def test_a_stalled_file_holds_up_neither_clients_nor_a_stop() -> None:
     await_line(node, "audit_log_incomplete")
 
 
-@long(*WRITER, "src/main/siblings/")
+@long(*WRITER, "src/program/main/siblings/")
 def test_siblings_share_the_file_and_all_reopen_it() -> None:
     file = Path(temp_dir(), "audit.log")
     (server,) = siblings.start(siblings.servers([3], ["--audit-log", str(file)]))
@@ -246,7 +246,7 @@ def test_siblings_share_the_file_and_all_reopen_it() -> None:
     check_eq(sorted(show(await_lines(file, 3, event="reopen"), "node")), list("123"), "nodes")
 
 
-@long("src/audit/", "src/gateway/session/audit.c")
+@long("src/security/audit/", "src/gateway/session/audit.c")
 def test_members_settings_backups_and_restores() -> None:
     file, backup = Path(temp_dir(), "audit.log"), Path(temp_dir(), "backup")
     members = Members(3, 16, ["--audit-log", str(file)]).start()

@@ -141,7 +141,9 @@ def test_the_sentinel_ports() -> None:
 
 
 def test_the_http_port() -> None:
-    routes = re.findall(r'"(/\S+)",\s+.words = {"(.*?)"}', (SOURCES / "http/routes.c").read_text())
+    routes = re.findall(
+        r'"(/\S+)",\s+.words = {"(.*?)"}', (SOURCES / "node/http/routes.c").read_text()
+    )
     names = [words.replace('", "', "|").lower() for _, words in routes]
     check(len(names) > 10, "the routes are walked")
     user = node().user("nopass")

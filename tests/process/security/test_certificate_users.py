@@ -48,7 +48,7 @@ def test_the_life_of_a_user() -> None:
     check_eq([hear(client), hear(idle)], [CLOSED] * 2, "its connections")
 
 
-@long("src/tls/subject.c")
+@long("src/security/tls/subject.c")
 def test_only_the_exact_name_counts() -> None:
     node = PortsNode(*BY_NAME)
     admin = node.start().client()
@@ -71,7 +71,7 @@ def test_only_the_exact_name_counts() -> None:
     check_error(say(admin, "CONFIG SET tls-auth-clients no"), "ERR", "no certificates")
 
 
-@long("src/gateway/session/outage.c", "src/verbs/net/")
+@long("src/gateway/session/outage.c", "src/program/verbs/net/")
 def test_tools_and_an_outage() -> None:
     cluster, port = Cluster(count=3, groups=16, more=["--requirepass", "sesame"]), free_port()
     for node in cluster.nodes:

@@ -63,7 +63,7 @@ def test_a_replaced_key_is_noticed() -> None:
     wait_key_lost(server, "another data key")
 
 
-@long("src/main/key_watch", "src/verbs/files/key_file")
+@long("src/program/main/key_watch", "src/program/verbs/files/key_file")
 def test_a_command_is_watched_and_delays_no_stop() -> None:
     script = Path(key_file("echo open sesame"))
     server = Server(node_options=["--data-key-command", f". {script}"]).start()
@@ -145,7 +145,7 @@ class Local(Server):
         return [BINARY, *words.split(), self.data, *self.node_options]
 
 
-@long("src/main/local")
+@long("src/program/main/local")
 def test_local_hands_its_key_on() -> None:
     local = Local(node_options=["--data-key-command", "echo open sesame"])
     check_eq(local.start().stop(), 0, "exit status")
@@ -154,12 +154,12 @@ def test_local_hands_its_key_on() -> None:
     check_eq(local.start().stop(), 0, "exit status")
 
 
-@long("src/verbs/files/key_file")
+@long("src/program/verbs/files/key_file")
 def test_a_command_that_hangs_is_given_up() -> None:
     expect([*Server().argv(), "--data-key-command", "exec sleep 200"], 1, "within 60 s")
 
 
-@long("src/main/rekey", "src/main/siblings/", "src/cipher/")
+@long("src/program/main/rekey", "src/program/main/siblings/", "src/security/cipher/")
 def test_siblings_share_one_command_and_one_rekey() -> None:
     old, new, calls = key_file("open sesame"), key_file("new sesame"), key_file("")
     (server,) = start(servers([2], ["--data-key-command", f"echo $PPID >>{calls}; cat {old}"]))

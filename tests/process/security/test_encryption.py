@@ -63,7 +63,13 @@ def plain_nodes(node: Member) -> list[int]:
     return next((f["nodes"] for f in findings if f["id"] == "mixed-encryption"), [])
 
 
-@long("src/cipher/", "src/store/", "src/log/", "src/snapshot/", "src/main/rescue")
+@long(
+    "src/security/cipher/",
+    "src/storage/store/",
+    "src/storage/log/",
+    "src/shard/snapshot/",
+    "src/program/main/rescue",
+)
 def test_no_file_shows_what_clients_wrote() -> None:
     """The third node is plain at first, which proves that the search finds what there is."""
     cluster = Members(3, 1, [*SMALL, "--snapshot-rate", "8mb"])
@@ -130,7 +136,7 @@ def check_rescue(one: Member, other: Member) -> None:
     check_eq(shown(node.data), set(), "what the restored node shows")
 
 
-@long("src/cipher/", "src/cluster/identity/")
+@long("src/security/cipher/", "src/cluster/identity/")
 def test_it_is_turned_on_node_by_node() -> None:
     """Then one node loses its secret and gets another, and at last becomes plain again."""
     with Distant(3, 16, [*SMALL, "--requirepass", "a password"]) as cluster:

@@ -128,7 +128,7 @@ class Parent(Ordinary):
         return [self.binary, self.verb, "--data=data", "--nodes=2", f"--port={self.port}"]
 
 
-@long("src/main/", "src/verbs/core_dumps")
+@long("src/program/main/", "src/program/verbs/core_dumps")
 def test_the_nodes_of_a_parent_follow_it() -> None:
     for verb in ("server", "local"):
         for asked in ("no", "yes"):

@@ -58,7 +58,7 @@ def test_there_is_a_way_back():
     check("needs a password" in refusal("--reset-default-user")[1], "a reset without a password")
 
 
-@long("src/acl/", "src/node/node_users.c")
+@long("src/security/acl/", "src/node/node_users.c")
 def test_one_node_resets_the_whole_cluster():
     cluster = Cluster(3, 16).start()
     admin = cluster.nodes[0].client()

@@ -127,7 +127,7 @@ def test_an_expired_list_refuses_only_what_it_names() -> None:
     await_line(node, "tls_crl_unverified lists=1")
 
 
-@long("src/tls/")
+@long("src/security/tls/")
 def test_a_revoked_intermediate_takes_its_certificates_along() -> None:
     key = ["openssl", "req", "-x509", "-newkey", "ed25519", "-noenc"]
     for name, above in [("root", ""), ("middle", "root"), ("leaf", "middle")]:
@@ -165,7 +165,7 @@ def test_the_two_authorities_are_kept_apart() -> None:
     await_line(second, "joined node=2")
 
 
-@long("src/tls/")
+@long("src/security/tls/")
 def test_a_serving_cluster_moves_to_its_own_authority_and_revokes_a_node() -> None:
     cluster = Cluster(more=[*REQUIRED, *node_files()]).start()
     first, second, third = cluster.nodes

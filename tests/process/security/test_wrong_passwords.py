@@ -47,7 +47,7 @@ def test_every_port_is_slowed_down() -> None:
     check_eq(node.stop(), 0, "the exit status amid guesses")
 
 
-@long("src/acl/")
+@long("src/security/acl/")
 def test_a_crowd_of_guessers_shuts_nobody_out() -> None:
     node = PortsNode("--wrong-password-delay", "4000")
     node.start()

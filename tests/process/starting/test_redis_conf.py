@@ -192,7 +192,7 @@ def check_starts(text: str, password: str | None) -> None:
         check_eq(node.stop(), 0, "status")
 
 
-@long("src/config/", "src/command/admin/settings_table.c")
+@long("src/base/config/", "src/command/admin/settings_table.c")
 def test_shipped_and_rewritten_files_start_a_node_in_all_forms() -> None:
     paths = {shutil.which(f"{n}-server"): Path(f"/etc/{n}/{n}.conf") for n in ("redis", "valkey")}
     for program in filter(None, map(later_server, ("redis74", "redis8", "valkey9"))):

@@ -186,7 +186,7 @@ def exchange_amid_pipelines(cluster: Cluster, number: int) -> None:
             counter.result()
 
 
-@long("src/gateway/txn/", "src/format/")
+@long("src/gateway/txn/", "src/model/format/")
 def test_pipelines_across_an_upgrade_and_a_restart() -> None:
     cluster = Cluster()
     for node in cluster.nodes:

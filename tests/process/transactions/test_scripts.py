@@ -156,7 +156,7 @@ def check_others_are_served(cluster: Cluster) -> None:
             check_eq(client.pipeline(commands), ["OK", 1, b"1"], f"beside endless scripts, {way}")
 
 
-@long("src/sandbox/", "src/command/script/", "src/shard/script/")
+@long("src/command/sandbox/", "src/command/script/", "src/shard/script/")
 def test_hostile_scripts_leave_no_trace() -> None:
     bytecode = call(Server(REDIS).start(), "EVAL", "return string.dump(function() return 1 end)", 0)
     cluster = TimedCluster(GROUPS, HOSTILE_TIMEOUT_MS).start()

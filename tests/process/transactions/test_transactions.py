@@ -180,7 +180,7 @@ SPECS = (helpers.FOLDER.parent / "isolation/specs.txt").read_text()
 
 def test_isolation_specs():
     """Every order, each replied as Redis does; the keys lie in one, two and three groups in turn.
-    tests/unit/txn/test_isolation.c plays all orders in all three."""
+    tests/unit/gateway/txn/test_isolation.c plays all orders in all three."""
     world = World()
     tags = list(world.cluster.keys.values())[1:4] if world.cluster else ["1", "2", "3"]
     reference = Server(REDIS).start().client()

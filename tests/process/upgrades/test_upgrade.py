@@ -118,7 +118,7 @@ def test_encrypted_directory_with_a_history() -> None:
     check_holds(node, VERSION_0_3, "encrypted", "with its key")
 
 
-@long("src/placement/", "src/cluster/", "tests/released/")
+@long("src/planning/placement/", "src/cluster/", "tests/released/")
 def test_three_of_five_copies_have_all() -> None:
     cluster = open_cluster(unpack(VERSION_0_3, "five"))
     for node in cluster.nodes[2:]:
@@ -281,7 +281,14 @@ def change_long_string(cluster: Cluster, node: Server, value: bytearray) -> None
             check_eq(client.call("GET", "long string"), value, f"GET at node {reader.number}")
 
 
-@long("src/data/", "src/log/", "src/cluster/", "src/node/", "src/peer/", "src/shard/")
+@long(
+    "src/model/data/",
+    "src/storage/log/",
+    "src/cluster/",
+    "src/node/",
+    "src/replication/peer/",
+    "src/shard/",
+)
 def test_exchange_under_load() -> None:
     """Node by node from the first released build to 0.1.0 and to today's, all three at
     once in between; at each level there is a way back while one node is old."""
@@ -355,7 +362,14 @@ def rebuild(cluster: Cluster, node: Server) -> None:
     wait_until(lambda: is_whole(cluster, node), HEALTHY_SECONDS, "it is whole again")
 
 
-@long("src/data/", "src/log/", "src/cluster/", "src/node/", "src/peer/", "src/shard/")
+@long(
+    "src/model/data/",
+    "src/storage/log/",
+    "src/cluster/",
+    "src/node/",
+    "src/replication/peer/",
+    "src/shard/",
+)
 def test_state_of_the_other_build() -> None:
     """Snapshots go from old to new nodes and back, to one that was away and to a rebuilt one; first
     at the level of the first released build, then at that of 0.1.0."""
@@ -375,7 +389,14 @@ def test_state_of_the_other_build() -> None:
     check_replicas(cluster)
 
 
-@long("src/data/", "src/log/", "src/cluster/", "src/node/", "src/peer/", "src/shard/")
+@long(
+    "src/model/data/",
+    "src/storage/log/",
+    "src/cluster/",
+    "src/node/",
+    "src/replication/peer/",
+    "src/shard/",
+)
 def test_an_upgraded_cluster_is_joined() -> None:
     """The new node asks from the start, and is told why it waits. Then it replaces a founder."""
     cluster = Members(3, groups=2)

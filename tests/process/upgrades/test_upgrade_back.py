@@ -65,27 +65,55 @@ def upgrade_with_a_way_back(level: int, groups: int) -> None:
     check_old_refuses(first, old)
 
 
-@long("src/data/", "src/log/", "src/cluster/", "src/node/", "src/peer/", "src/shard/")
+@long(
+    "src/model/data/",
+    "src/storage/log/",
+    "src/cluster/",
+    "src/node/",
+    "src/replication/peer/",
+    "src/shard/",
+)
 def test_upgrade_of_the_first_release() -> None:
     upgrade_with_a_way_back(FIRST, groups=2)
 
 
-@long("src/data/", "src/log/", "src/cluster/", "src/node/", "src/peer/", "src/shard/")
+@long(
+    "src/model/data/",
+    "src/storage/log/",
+    "src/cluster/",
+    "src/node/",
+    "src/replication/peer/",
+    "src/shard/",
+)
 def test_upgrade_of_0_1() -> None:
     upgrade_with_a_way_back(VERSION_0_1, groups=4)
 
 
-@long("src/data/", "src/log/", "src/cluster/", "src/node/", "src/peer/", "src/shard/")
+@long(
+    "src/model/data/",
+    "src/storage/log/",
+    "src/cluster/",
+    "src/node/",
+    "src/replication/peer/",
+    "src/shard/",
+)
 def test_upgrade_of_0_2() -> None:
     upgrade_with_a_way_back(VERSION_0_2, groups=2)
 
 
-@long("src/data/", "src/log/", "src/cluster/", "src/node/", "src/peer/", "src/shard/")
+@long(
+    "src/model/data/",
+    "src/storage/log/",
+    "src/cluster/",
+    "src/node/",
+    "src/replication/peer/",
+    "src/shard/",
+)
 def test_upgrade_of_0_3() -> None:
     upgrade_with_a_way_back(VERSION_0_3, groups=2)
 
 
-@long("src/backup/", "src/format/", "src/shard/standby/", "src/gateway/catalog/")
+@long("src/program/backup/", "src/model/format/", "src/shard/standby/", "src/gateway/catalog/")
 def test_upgrade_of_a_standby_and_its_source() -> None:
     """The standby goes first, under the old tools. The new ones then go on with the same files."""
     old = binary_of(VERSION_0_3)

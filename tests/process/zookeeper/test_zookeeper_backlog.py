@@ -194,7 +194,7 @@ def watch_backlog(backlog: Backlog, seconds: float) -> list[bool]:
     return samples
 
 
-@long("src/shard/locks/", "src/front/zookeeper/renewals.c")
+@long("src/shard/locks/", "src/ports/front/zookeeper/renewals.c")
 def test_beside(name: str, has_users: bool) -> None:
     with overloaded(name, 4, has_users) as (backlog, bystanders):
         death, mortal = threading.Event(), bystanders.session(1, SESSION_SECONDS)

@@ -125,7 +125,7 @@ def test_closes_and_users_in_a_cluster() -> None:
     check_eq(first.wait(), 0, "exit status")
 
 
-@long("src/front/zookeeper/")
+@long("src/ports/front/zookeeper/")
 def test_a_close_outlasts_an_election_and_a_kill_but_not_a_move() -> None:
     cluster = zk.Cluster(more=OPTIONS).start()
     leader = cluster.nodes[cluster.leaders()[1] - 1]
@@ -145,7 +145,7 @@ def test_a_close_outlasts_an_election_and_a_kill_but_not_a_move() -> None:
     check_eq(moved.ok(zk.children(stale.path)), ["lock"], "the lock of a session that has moved")
 
 
-@long("src/front/zookeeper/", "src/gateway/session/admission.c")
+@long("src/ports/front/zookeeper/", "src/gateway/session/admission.c")
 def test_sessions_without_a_login_end_when_one_is_needed() -> None:
     for options, change in [
         (["--zookeeper-user=guest"], "ACL SETUSER guest off"),
@@ -161,7 +161,7 @@ def test_sessions_without_a_login_end_when_one_is_needed() -> None:
         await_end(holder(node.zk_port, zk.auth("default:p")), client)
 
 
-@long("src/front/zookeeper/")
+@long("src/ports/front/zookeeper/")
 def test_sessions_of_sasl_end_with_their_user_or_password() -> None:
     node = lone_node()
     admin = node.client()

@@ -22,7 +22,7 @@ WAIT_SECONDS = 60
 NOT_SERVING = "This ZooKeeper instance is not currently serving requests\n"
 PUBLIC = "srvr stat mntr conf cons dirs wchs".split()
 PRIVATE = "wchc wchp dump crst srst".split()
-SOURCES = "src/node/zookeeper/", "src/front/zookeeper/"
+SOURCES = "src/node/zookeeper/", "src/ports/front/zookeeper/"
 # Go's client and Datadog need these fields in this order.
 TOTALS = (
     r"Latency min/avg/max: \d+/[\d.]+/\d+\nReceived: \d+\nSent: \d+\nConnections: \d+\n"

@@ -184,7 +184,7 @@ def test_users_over_tls():
     check("zk|write" in log and "AUTH" in log, log)
 
 
-@long("src/front/zookeeper/", "src/gateway/session/foreign.c")
+@long("src/ports/front/zookeeper/", "src/gateway/session/foreign.c")
 def test_a_user_without_a_login():
     node = lone_node("--zookeeper-user", "guest")
     admin = node.client()
@@ -199,7 +199,7 @@ def test_a_user_without_a_login():
     check(is_closed(client.read), "a connection outlasts its user")
 
 
-@long("src/front/")
+@long("src/ports/front/")
 def test_limits_on_clients_and_memory():
     node = lone_node("--buffer-memory", "16mb")
     admin, greedy, other = node.client(), zk.Client(node.zk_port), zk.Client(node.zk_port)
@@ -221,7 +221,7 @@ def test_limits_on_clients_and_memory():
     check(is_closed(lambda: zk.Client(node.zk_port)), "a client beyond maxclients is served")
 
 
-@long("src/front/zookeeper/")
+@long("src/ports/front/zookeeper/")
 def test_a_split_and_a_rolling_restart_lose_no_reply():
     cluster = zk.Cluster(more=["--request-timeout", "60000"]).start()
     client = zk.Client(cluster.nodes[0].zk_port)
@@ -246,7 +246,7 @@ def test_a_split_and_a_rolling_restart_lose_no_reply():
         cluster.wait_ready()
 
 
-@long("src/front/zookeeper/")
+@long("src/ports/front/zookeeper/")
 def test_a_drained_node_goes_on_serving():
     cluster = zk.Cluster(4, more=["--request-timeout", "60000"]).start()
     node = cluster.nodes[cluster.leaders()[1] - 1]

@@ -264,7 +264,7 @@ def test_random_requests():
     compare(groups=1, sequences=2)
 
 
-@long("src/znode/", "src/gateway/watches/", "src/front/zookeeper/", "src/shard/znodes/")
+@long("src/model/znode/", "src/ports/watches/", "src/ports/front/zookeeper/", "src/shard/znodes/")
 def test_many_random_requests_meet_every_outcome():
     seen = compare(groups=16, sequences=40)
     wanted = {
@@ -276,7 +276,7 @@ def test_many_random_requests_meet_every_outcome():
     check_eq(missing, [], "what has never occurred")
 
 
-@long("src/znode/")
+@long("src/model/znode/")
 def test_a_wide_and_heavy_tree_is_read_back_from_disk():
     cluster = zk.Cluster(count=1, more=["--cache-memory", "16mb"]).start()
     node, data = cluster.nodes[0], bytes(range(256)) * 4095

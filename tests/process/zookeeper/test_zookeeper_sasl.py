@@ -155,12 +155,12 @@ def test_an_import_logs_in_and_keeps_the_acls() -> None:
     check_import(secured_node("zoë"))
 
 
-@long("src/migrate/zookeeper/", "src/acl/digest_md5.c")
+@long("src/program/migrate/zookeeper/", "src/security/acl/digest_md5.c")
 def test_an_import_from_a_secured_zookeeper() -> None:
     check_import(SecuredZooKeeper().start())
 
 
-@long("src/acl/", "src/gateway/catalog/users.c", "src/front/zookeeper/sasl.c")
+@long("src/security/acl/", "src/gateway/catalog/users.c", "src/ports/front/zookeeper/sasl.c")
 def test_secrets_reach_all_nodes_and_outlast_restarts_and_restores() -> None:
     cluster = guarded(3, 16)
     portless, *others = cluster.nodes

@@ -72,7 +72,7 @@ def test_imports_need_the_option_and_restores_do_not():
     check_data(usual, "/a", data)
 
 
-@long("src/front/zookeeper/large.c")
+@long("src/ports/front/zookeeper/large.c")
 def test_zookeeper_has_the_same_boundary():
     original = zk.ZooKeeper()
     original.environment = ["JAVA_TOOL_OPTIONS=-Djute.maxbuffer=10485760"]
@@ -81,7 +81,7 @@ def test_zookeeper_has_the_same_boundary():
     check_data(node, "/a", data)
 
 
-@long("src/znode/", "src/front/zookeeper/large.c")
+@long("src/model/znode/", "src/ports/front/zookeeper/large.c")
 def test_the_largest_znode_takes_short_turns():
     cluster, data = TimedCluster(), filling("/a", 64 * MIB)
     for node in cluster.nodes:
@@ -95,7 +95,7 @@ def test_the_largest_znode_takes_short_turns():
         owner.close()
 
 
-@long("src/znode/", "src/gateway/watches/")
+@long("src/model/znode/", "src/ports/watches/")
 def test_a_watcher_hears_all_of_a_large_multi():
     client = session(lone(more=[OPTION, "16mb"]))
     parent = "/" + "p" * 500
@@ -109,7 +109,7 @@ def test_a_watcher_hears_all_of_a_large_multi():
     check_eq(len(client.events_so_far()), len(paths), "the missed events")
 
 
-@long("src/znode/")
+@long("src/model/znode/")
 def test_large_znodes_in_sweeps_snapshots_and_rescues():
     cluster, first, client = start(1, [*PATIENT, OPTION, "20mb", "--cache-memory", "16mb"])
     data, file = filling("/a", 19 * MIB), f"{temp_dir()}/file"

@@ -56,7 +56,7 @@ def test_flush_eviction_split_and_kill():
     check_eq(connect(node).ok(zk.children("/")), names, "the nodes without the session")
 
 
-@long("src/shard/znodes/", "src/znode/")
+@long("src/shard/znodes/", "src/model/znode/")
 def test_a_tree_beyond_the_cache_moves_to_another_node():
     cluster, first, client = start(1, ["--cache-memory", "16mb"])
     chunks = [range(at, at + 100) for at in range(0, 6000, 100)]

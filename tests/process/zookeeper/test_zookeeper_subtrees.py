@@ -139,7 +139,7 @@ def test_zxids_stay_above_those_of_all_sources():
     check_says(stage(node, 3, b"/low", REPLACE), "NOPERM")
 
 
-@long("src/rescue/", "src/znode/")
+@long("src/program/rescue/", "src/model/znode/")
 def test_a_rescue_keeps_a_half_imported_subtree_hidden():
     source, node, restored, file = lone(), lone(), lone(), f"{temp_dir()}/file"
     old, new = session(source), session(node)
@@ -156,7 +156,7 @@ def test_a_rescue_keeps_a_half_imported_subtree_hidden():
     check_eq(tree_of(session(restored), TOP), tree_of(old, TOP), "the subtree")
 
 
-@long("src/migrate/zookeeper/", "src/znode/")
+@long("src/program/migrate/zookeeper/", "src/model/znode/")
 def test_a_large_subtree_from_zookeeper_outlives_the_leader():
     source, cluster = zk.ZooKeeper().start(), zk.Cluster(3, 16).start()
     old = session(source)

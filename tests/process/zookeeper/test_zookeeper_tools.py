@@ -154,7 +154,7 @@ def test_only_a_restore_closes_the_tree():
     check_eq(client.ok(zk.children("/")), ["held", "meanwhile", "zookeeper"], "the tree")
 
 
-@long("src/rescue/", "src/shard/znodes/")
+@long("src/program/rescue/", "src/shard/znodes/")
 def test_a_rescue_saves_the_tree_and_sessions_wait_for_the_delay():
     cluster, file = zk.Cluster(2, 16, PATIENT).start(), f"{temp_dir()}/file"
     client = holder(cluster.nodes[0])
@@ -171,7 +171,7 @@ def test_a_rescue_saves_the_tree_and_sessions_wait_for_the_delay():
     check(not zk.serves(delayed.zk_port), "a session during the delay")
 
 
-@long("src/rescue/", "src/node/node_rescue.c")
+@long("src/program/rescue/", "src/node/node_rescue.c")
 def test_a_rescue_amid_an_import_of_keys_saves_only_the_tree():
     node, new, file = lone(), lone(), f"{temp_dir()}/file"
     client = holder(node)
@@ -301,7 +301,7 @@ def test_zxids_from_a_high_epoch_never_go_back():
     check(session(new).call(zk.create("/a")).zxid > old.zxid > 1 << 60, "a zxid has gone back")
 
 
-@long("src/migrate/zookeeper/", "src/znode/", "src/verbs/net/ensemble.c")
+@long("src/program/migrate/zookeeper/", "src/model/znode/", "src/program/verbs/net/ensemble.c")
 def test_an_import_from_zookeeper_outlives_the_leader():
     superuser = f"DigestAuthenticationProvider.superDigest={zk.digest('super:word')}"
     source = zk.ZooKeeper([superuser]).start()
@@ -335,7 +335,7 @@ def test_an_import_from_zookeeper_outlives_the_leader():
         check_eq(done(redis, "DBSIZE"), len(cluster.keys), "keys")
 
 
-@long("src/console/", "src/node/report/")
+@long("src/node/console/", "src/node/report/")
 def test_figures_outlast_a_restart_and_reach_the_console():
     address = f"127.0.0.1:{free_port()}"
     node = lone(more=["--http", address])

@@ -107,7 +107,7 @@ def watched_writes(nodes):
     write_once()
 
 
-@long("src/gateway/watches/", "src/notify/", "src/node/node_notify.c")
+@long("src/ports/watches/", "src/messaging/notify/", "src/node/node_notify.c")
 def test_watches_outlast_splits_moves_and_elections():
     cluster = start(4, more=["--request-timeout", "30s"])
     with watched_writes(cluster.nodes):
@@ -121,7 +121,7 @@ def test_watches_outlast_splits_moves_and_elections():
         leader.kill()
 
 
-@long("src/node/node_notify.c", "src/front/zookeeper/outage.c")
+@long("src/node/node_notify.c", "src/ports/front/zookeeper/outage.c")
 def test_watches_outlast_the_loss_of_the_majority():
     cluster = start(3, more=["--zookeeper-max-session-timeout", "10m"])
     node, *others = cluster.nodes
@@ -139,7 +139,7 @@ def test_watches_outlast_the_loss_of_the_majority():
     check_eq(client.events, [(zk.CREATED, "/a")], "the events")
 
 
-@long("src/gateway/watches/", "src/node/node_notify.c")
+@long("src/ports/watches/", "src/node/node_notify.c")
 def test_a_node_that_takes_a_snapshot_serves_watches():
     small = ["--log-size", "2mb", "--buffer-memory", "16mb"]
     cluster = start(3, more=[*small, "--snapshot-rate", "1kb"])

@@ -1,5 +1,5 @@
 #include "cluster/bootstrap_world.h"
-#include "consensus/message.h"
+#include "replication/consensus/message.h"
 
 TEST(three_form)
 {

@@ -5,9 +5,9 @@
 #include "base/level.h"
 #include "base/prng.h"
 #include "cluster/members/members.h"
-#include "consensus/engine_internal.h"
-#include "placement/majorities.h"
-#include "placement/map_world.h"
+#include "planning/placement/majorities.h"
+#include "planning/placement/map_world.h"
+#include "replication/consensus/engine_internal.h"
 
 #define GROUPS_MAX 4u
 #define NODES_MAX 20u

@@ -1,10 +1,10 @@
 #include "base/assert.h"
 #include "base/crc.h"
 #include "base/level.h"
+#include "base/version.h"
 #include "cluster/identity/identity.h"
 #include "fake_env.h"
 #include "harness.h"
-#include "node/version.h"
 
 #define DIR "d"
 #define PATH DIR "/node"

@@ -1,6 +1,6 @@
 #include "cluster/identity/lineage.h"
 #include "harness.h"
-#include "placement/map.h"
+#include "planning/placement/map.h"
 
 /* Start 4 has reached batch 90, and start 5 is running. */
 static struct lineage original(void)

@@ -1,7 +1,7 @@
 /* These tests write load reports, and check which of them are accepted. */
 #include "cluster/reports/load_report.h"
-#include "data/slot.h"
 #include "harness.h"
+#include "model/data/slot.h"
 
 #define GROUPS 4u
 

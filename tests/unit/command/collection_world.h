@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "../keyspace/page_view.h"
 #include "command/command.h"
+#include "model/keyspace/page_view.h"
 
 #define WORDS_MAX 16u
 #define TOO_LARGE_REPLY "-ERR the reply would be larger than 67633152 bytes"

@@ -1,10 +1,10 @@
 /*
  * Tests which request each DOUGONG subcommand passes to the node, and its RESP2 and RESP3 replies.
  */
+#include "base/protocol/resp_writer.h"
 #include "command/admin/cluster.h"
 #include "command/command.h"
 #include "fake_view.h"
-#include "protocol/resp_writer.h"
 
 #define WORDS_MAX 4
 #define REPLY_BYTES_MAX 4096u

@@ -4,7 +4,7 @@
  */
 #include "collection_world.h"
 #include "command/keys/scan.h"
-#include "keyspace/element.h"
+#include "model/keyspace/element.h"
 
 /* Fills the list l and the sorted hash h. */
 static void fill(unsigned count, unsigned value_bytes)

@@ -2,12 +2,12 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/protocol/resp_writer.h"
 #include "command/admin/clients.h"
 #include "command/admin/login.h"
 #include "command/command.h"
 #include "fake_env.h"
 #include "harness.h"
-#include "protocol/resp_writer.h"
 
 #define WORDS_MAX 16u
 #define DISABLED "-ERR This instance has cluster support disabled\r\n"

@@ -1,6 +1,6 @@
 /* Tests the geo commands. The replies in scripts are those of Redis 7.0.15. */
-#include "../keyspace/page_view.h"
 #include "fake_view.h"
+#include "model/keyspace/page_view.h"
 
 #define SICILY "GEOADD k 13.361389 38.115556 palermo 15.087269 37.502669 catania"
 #define WRONG_TYPE "-WRONGTYPE Operation against a key holding the wrong kind of value"

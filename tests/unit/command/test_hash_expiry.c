@@ -3,7 +3,7 @@
 #include "base/level.h"
 #include "base/prng.h"
 #include "collection_world.h"
-#include "keyspace/hash.h"
+#include "model/keyspace/hash.h"
 
 #define NOW_MS 1000u
 #define FIELDS 120u

@@ -1,10 +1,10 @@
 /* These tests feed commands to the table of hot keys, and compare its estimates with the truth. */
 #include <stdio.h>
 
+#include "base/protocol/resp_writer.h"
 #include "command/admin/hot_keys.h"
-#include "data/slot.h"
 #include "harness.h"
-#include "protocol/resp_writer.h"
+#include "model/data/slot.h"
 
 #define WORDS_MAX 8u
 

@@ -1,8 +1,8 @@
 /* The expected bytes and counts are those of Redis 7.0.15. */
 #include "base/prng.h"
 #include "fake_view.h"
-#include "keyspace/hyperloglog.h"
-#include "keyspace/write_set.h"
+#include "model/keyspace/hyperloglog.h"
+#include "model/keyspace/write_set.h"
 
 #define SPARSE "HYLL\\x01\\x00\\x00\\x00\\x00\\x00\\x00\\x00\\x00\\x00\\x00\\x80"
 #define CACHED "HYLL\\x01\\x00\\x00\\x00\\x07\\x00\\x00\\x00\\x00\\x00\\x00\\x00"

@@ -1,6 +1,6 @@
 /* These tests log in with passwords that the node remembers, as it does after scrypt. */
-#include "acl/acl_world.h"
 #include "fake_server.h"
+#include "security/acl/acl_world.h"
 
 #define WRONG "-WRONGPASS invalid username-password pair or user is disabled.\r\n"
 

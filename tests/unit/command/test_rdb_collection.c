@@ -3,12 +3,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "../keyspace/page_view.h"
 #include "base/crc.h"
 #include "base/level.h"
 #include "base/mem.h"
 #include "command/command.h"
 #include "command/rdb/collection.h"
+#include "model/keyspace/page_view.h"
 #include "rdb_golden.h"
 
 #define WORDS_MAX 32u

@@ -1,8 +1,8 @@
 /* These tests judge real commands by rights, and follow a script's rights and refusals. */
-#include "acl/acl_world.h"
 #include "command/rights.h"
 #include "command/script/script.h"
 #include "fake_server.h"
+#include "security/acl/acl_world.h"
 
 #define ALL_COMMANDS "\t\t+@all"
 #define ARGS_MAX 8u

@@ -5,8 +5,8 @@
 #include "base/assert.h"
 #include "base/list.h"
 #include "command/keys/scan.h"
-#include "data/slot.h"
 #include "harness.h"
+#include "model/data/slot.h"
 
 #define KEYS_MAX 6000u
 #define KEY_BYTES 16u

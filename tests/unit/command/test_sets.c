@@ -4,7 +4,7 @@
  */
 #include "base/prng.h"
 #include "collection_world.h"
-#include "keyspace/zset.h"
+#include "model/keyspace/zset.h"
 
 #define LITERAL(text) bytes_of(text, sizeof(text) - 1)
 #define TOO_MUCH_WORK                                                                              \

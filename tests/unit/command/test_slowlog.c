@@ -2,11 +2,11 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/metrics/latency.h"
+#include "base/protocol/resp_writer.h"
 #include "command/admin/slowlog.h"
 #include "command/secret.h"
 #include "harness.h"
-#include "metrics/latency.h"
-#include "protocol/resp_writer.h"
 
 #define MANY 100u
 

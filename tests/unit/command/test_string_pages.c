@@ -4,8 +4,8 @@
  */
 #include "base/level.h"
 #include "fake_view.h"
-#include "keyspace/string.h"
-#include "keyspace/write_set.h"
+#include "model/keyspace/string.h"
+#include "model/keyspace/write_set.h"
 
 struct world {
     struct fake_view empty;

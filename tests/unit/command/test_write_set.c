@@ -1,7 +1,8 @@
-/* Tests the write set of src/data. The test is in this folder because it needs fake_view.h. */
+/* Tests the write set of src/model/data. The test is in this folder because it needs fake_view.h.
+ */
 #include "base/prng.h"
 #include "fake_view.h"
-#include "keyspace/write_set.h"
+#include "model/keyspace/write_set.h"
 
 static struct object text_object(const char *text, uint64_t expires_ms)
 {

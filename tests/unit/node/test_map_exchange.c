@@ -3,11 +3,11 @@
 #include "base/mem.h"
 #include "cluster/internal.h"
 #include "cluster/map/role_report.h"
-#include "consensus/replica_internal.h"
 #include "fake_env.h"
-#include "format/state_row.h"
+#include "model/format/state_row.h"
 #include "node/node_internal.h"
-#include "placement/map_world.h"
+#include "planning/placement/map_world.h"
+#include "replication/consensus/replica_internal.h"
 
 #define SAY(w, text) say(w, bytes_of(text, sizeof(text) - 1))
 #define GUEST_ID "07000000000000000000000000000000"

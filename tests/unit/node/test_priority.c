@@ -1,8 +1,8 @@
 /* Leases are renewed and pings answered, whatever other clients use up (SERVER-29, ZK-30). */
-#include "front/connection.h"
 #include "gateway/session/internal.h"
 #include "harness.h"
 #include "node/zookeeper_world.h"
+#include "ports/front/connection.h"
 
 #define BYTES(text) bytes_of(text, sizeof(text) - 1)
 #define PING "\0\0\0\10\377\377\377\376\0\0\0\13"

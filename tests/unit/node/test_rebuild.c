@@ -5,7 +5,7 @@
 #include "fake_env.h"
 #include "harness.h"
 #include "node/node.h"
-#include "placement/map_edit.h"
+#include "planning/placement/map_edit.h"
 
 #define DIR "d"
 

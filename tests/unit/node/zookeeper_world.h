@@ -4,9 +4,9 @@
 
 #include "base/level.h"
 #include "base/mem.h"
+#include "base/protocol/jute.h"
 #include "fake_env.h"
 #include "node/node_internal.h"
-#include "protocol/jute.h"
 
 #define WORLD_ADDRESS "a:2181"
 #define WORLD_MEMORY (4u * MIB)

@@ -2,8 +2,8 @@
 #ifndef SHARD_FILL_WORLD_H
 #define SHARD_FILL_WORLD_H
 
-#include "format/backup_record.h"
 #include "loading_world.h"
+#include "model/format/backup_record.h"
 
 static struct script_world sw;
 

@@ -2,7 +2,7 @@
 #ifndef SHARD_SHARD_DATABASES_H
 #define SHARD_SHARD_DATABASES_H
 
-#include "data/slot.h"
+#include "model/data/slot.h"
 #include "shard_world.h"
 
 /* Tally of the rows found. */

@@ -6,17 +6,17 @@
 #include "base/endian.h"
 #include "base/level.h"
 #include "base/mem.h"
-#include "data/slot.h"
 #include "fake_env.h"
 #include "fake_replica.h"
 #include "harness.h"
+#include "model/data/slot.h"
 #include "shard/apply/parts.h"
 #include "shard/evict/parts.h"
 #include "shard/locks/parts.h"
 #include "shard/reads/parts.h"
+#include "shard/snapshot/snapshots.h"
 #include "shard/upkeep/parts.h"
 #include "shard/znodes/parts.h"
-#include "snapshot/snapshots.h"
 
 #define GROUP 3u
 #define NODE 7u

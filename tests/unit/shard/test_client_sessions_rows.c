@@ -3,8 +3,8 @@
 #include "base/mem.h"
 #include "base/omap.h"
 #include "base/prng.h"
-#include "format/script_message.h"
 #include "harness.h"
+#include "model/format/script_message.h"
 #include "shard/client_sessions.h"
 
 #define W CLIENT_SESSION_WINDOW

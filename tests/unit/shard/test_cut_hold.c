@@ -2,8 +2,8 @@
 #include <stdio.h>
 
 #include "base/level.h"
-#include "format/partial_cut.h"
-#include "protocol/resp_reply.h"
+#include "base/protocol/resp_reply.h"
+#include "model/format/partial_cut.h"
 #include "txn_world.h"
 
 #define RELEASE COMMAND_ID_TXNRELEASE

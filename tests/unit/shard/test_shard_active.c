@@ -1,7 +1,7 @@
 /* Tests active expiry, which removes keys that no client asks for. */
 #include <stdio.h>
 
-#include "keyspace/bands.h"
+#include "model/keyspace/bands.h"
 #include "shard_databases.h"
 
 #define OK "+OK\r\n"

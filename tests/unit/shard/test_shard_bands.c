@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "base/prng.h"
-#include "keyspace/bands.h"
+#include "model/keyspace/bands.h"
 #include "shard_databases.h"
 
 #define ALL 1000u /* per mille */

@@ -4,7 +4,7 @@
  */
 #include <stdio.h>
 
-#include "keyspace/hash.h"
+#include "model/keyspace/hash.h"
 #include "script_world.h"
 
 #define NO ":0\r\n"

@@ -2,10 +2,10 @@
 #include <stdio.h>
 
 #include "base/crc.h"
+#include "base/protocol/resp_reply.h"
 #include "base/siphash.h"
-#include "format/history_message.h"
-#include "protocol/resp_reply.h"
-#include "snapshot/rows.h"
+#include "model/format/history_message.h"
+#include "shard/snapshot/rows.h"
 #include "txn_world.h"
 
 #define HOUR_MS 3600000u

@@ -1,5 +1,5 @@
 /* These tests show what becomes of writes once the census says that they must wait or fail. */
-#include "evict/census.h"
+#include "model/evict/census.h"
 #include "script_world.h"
 #include "shard/evict/eviction.h"
 

@@ -1,9 +1,9 @@
 /* Tests which requests wait for rows that are not cached, and that all others continue. */
 #include <inttypes.h>
 
+#include "base/protocol/resp_reply.h"
 #include "command/keys/scan.h"
-#include "data/slot.h"
-#include "protocol/resp_reply.h"
+#include "model/data/slot.h"
 #include "shard_random.h"
 
 #define OK "+OK\r\n"

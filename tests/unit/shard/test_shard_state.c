@@ -2,7 +2,7 @@
 #include "base/endian.h"
 #include "base/level.h"
 #include "command/locks.h"
-#include "format/state_row.h"
+#include "model/format/state_row.h"
 #include "shard_random.h"
 
 #define OK "+OK\r\n"

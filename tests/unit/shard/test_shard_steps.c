@@ -2,10 +2,10 @@
  * Tests commands that pause, and chores, on a shard that has to fetch every row. Each test ends by
  * comparing it with a replica that applies the same log and never misses.
  */
+#include "base/env/shares.h"
 #include "command/types/awaited.h"
-#include "env/shares.h"
-#include "keyspace/chores.h"
-#include "keyspace/tree/tree.h"
+#include "model/keyspace/chores.h"
+#include "model/keyspace/tree/tree.h"
 #include "shard/task.h"
 #include "txn_world.h"
 

@@ -1,5 +1,5 @@
 /* Tests how the shards of a node share a turn. */
-#include "notify/changes.h"
+#include "messaging/notify/changes.h"
 #include "shard/apply/apply.h"
 #include "shard_world.h"
 

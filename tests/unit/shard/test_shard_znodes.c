@@ -1,5 +1,5 @@
 /* Tests the sessions of ZooKeeper's clients, and the tree's place in a group (ZK-4 to ZK-8). */
-#include "znode/import.h"
+#include "model/znode/import.h"
 #include "znodes_world.h"
 
 static struct lock_stub renew(const struct zk_order *c)

@@ -3,7 +3,7 @@
 #define SHARD_TXN_WORLD_H
 
 #include "base/endian.h"
-#include "protocol/resp_reply.h"
+#include "base/protocol/resp_reply.h"
 #include "shard/txn/parts.h"
 #include "shard_world.h"
 

@@ -3,8 +3,8 @@
 #define SHARD_ZNODES_WORLD_H
 
 #include "command/znodes.h"
-#include "lock/zk_sessions.h"
 #include "locks_world.h"
+#include "model/lock/zk_sessions.h"
 
 #define SECRET "sixteen bytes..."
 

@@ -1,9 +1,9 @@
 /* These tests judge how long readers of the change feed wait, in virtual time. */
 #include <stdio.h>
 
+#include "base/protocol/resp_reply.h"
 #include "harness.h"
 #include "node/node.h"
-#include "protocol/resp_reply.h"
 #include "sim/measure/testbed.h"
 
 #define PROMPT_US (10 * MS_US)

@@ -1,6 +1,6 @@
 /* These tests of the port for Cluster clients need a cut link, a hang or exact timing (SLOTS). */
-#include "data/topology.h"
 #include "harness.h"
+#include "model/data/topology.h"
 #include "node/node_internal.h"
 #include "sim/measure/testbed.h"
 

@@ -3,11 +3,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/protocol/resp_reply.h"
+#include "base/protocol/resp_writer.h"
 #include "command/admin/client_id.h"
 #include "harness.h"
 #include "node/node_internal.h"
-#include "protocol/resp_reply.h"
-#include "protocol/resp_writer.h"
 #include "sim/measure/testbed.h"
 
 #define NODES 3u

@@ -8,7 +8,7 @@
 #include "base/limits.h"
 #include "harness.h"
 #include "sim/machine/internal.h"
-#include "store/engine.h"
+#include "storage/store/engine.h"
 
 #define SEEDS 200u
 #define CAPACITY ((uint64_t)64 * KIB)

@@ -4,8 +4,8 @@
  */
 #include <stdio.h>
 
+#include "base/protocol/resp_writer.h"
 #include "harness.h"
-#include "protocol/resp_writer.h"
 #include "sim/measure/testbed.h"
 
 #define NODES 3u

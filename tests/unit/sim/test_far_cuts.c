@@ -4,9 +4,9 @@
  */
 #include <stdio.h>
 
-#include "format/cut_message.h"
+#include "base/protocol/resp_reply.h"
 #include "harness.h"
-#include "protocol/resp_reply.h"
+#include "model/format/cut_message.h"
 #include "sim/measure/testbed.h"
 
 #define NODES 3u

@@ -1,5 +1,5 @@
 /* Checks the model behind `bench/run cores`. Only sockets have a price here, and a high one. */
-#include "env/io_policy.h"
+#include "base/env/io_policy.h"
 #include "harness.h"
 #include "sim/measure/load.h"
 

@@ -5,9 +5,9 @@
  */
 #include <stdio.h>
 
+#include "base/protocol/jute.h"
+#include "base/protocol/resp_reply.h"
 #include "harness.h"
-#include "protocol/jute.h"
-#include "protocol/resp_reply.h"
 #include "sim/measure/load.h"
 
 #define NODES 3u

@@ -2,8 +2,8 @@
  * A client such as Jedis asks for its master once, and then only follows +switch-master. Whenever
  * it has asked, it must end up at the master that the nodes name after the fault (SENTINEL-7).
  */
+#include "base/protocol/resp_reply.h"
 #include "harness.h"
-#include "protocol/resp_reply.h"
 #include "sim/measure/testbed.h"
 
 #define NODES 3u

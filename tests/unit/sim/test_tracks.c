@@ -2,10 +2,10 @@
  * A node without a replica has seconds of data queued on its narrow link to the leader. Its other
  * clients' locks and znodes must not wait for that (ROUTER-33).
  */
+#include "base/protocol/jute.h"
 #include "gateway/router/forward_message.h"
 #include "harness.h"
 #include "node/node_internal.h"
-#include "protocol/jute.h"
 #include "sim/measure/testbed.h"
 
 #define BYTES(text) bytes_of(text, sizeof(text) - 1)

@@ -5,10 +5,10 @@
  */
 #include <stdio.h>
 
-#include "backup/restore.h"
-#include "backup/take.h"
+#include "base/protocol/resp_writer.h"
 #include "harness.h"
-#include "protocol/resp_writer.h"
+#include "program/backup/restore.h"
+#include "program/backup/take.h"
 #include "sim/measure/testbed.h"
 
 #define FOUNDERS 3u

@@ -3,9 +3,9 @@
  * client's rights, and has written the line for the audit.
  */
 #include "base/mem.h"
+#include "base/protocol/resp_reply.h"
 #include "command/admin/client_filter.h"
 #include "gateway/session/remote/internal.h"
-#include "protocol/resp_reply.h"
 
 _Static_assert(QUESTION_IDS_MAX *CLIENT_LINE_BYTES_MAX <= CLIENT_PAGE_BYTES &&
                    CLIENT_PAGE_BYTES + 2 * CLIENT_LINE_BYTES_MAX <= LIMIT_SCRIPT_BYTES,

@@ -6,7 +6,7 @@
 #include "command/admin/client_id.h"
 #include "command/admin/settings.h"
 #include "gateway/session/internal.h"
-#include "peer/channel.h"
+#include "replication/peer/channel.h"
 
 /* The numbers of these two lists are sent between nodes, so only append to them. */
 enum remote_record {

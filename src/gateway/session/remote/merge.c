@@ -2,10 +2,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/protocol/resp_reply.h"
+#include "base/protocol/resp_writer.h"
 #include "command/admin/client_filter.h"
 #include "gateway/session/remote/internal.h"
-#include "protocol/resp_reply.h"
-#include "protocol/resp_writer.h"
 
 static bool has_replies(const struct relay *relay)
 {

@@ -7,7 +7,7 @@
  */
 #include "base/mem.h"
 #include "gateway/session/remote/internal.h"
-#include "peer/peers.h"
+#include "replication/peer/peers.h"
 
 /* A node that has a link but has not answered in this time has failed. See also answer_ms. */
 #define ANSWER_MS 2000u

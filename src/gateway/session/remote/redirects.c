@@ -4,8 +4,8 @@
  * forget everything and is disconnected (CONN-6). The null invalidation alone would not do: the
  * tracking client goes on reading, and in RESP2 cannot be told that its redirect is broken.
  */
+#include "base/protocol/resp_reply.h"
 #include "gateway/session/remote/internal.h"
-#include "protocol/resp_reply.h"
 
 /* ---- the tracking client's node -------------------------------------------------------------- */
 

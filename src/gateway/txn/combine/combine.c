@@ -16,10 +16,10 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "data/row.h"
 #include "gateway/txn/combine/join.h"
 #include "gateway/txn/combine/member.h"
 #include "gateway/txn/vote/window.h"
+#include "model/data/row.h"
 
 #define BUCKETS 16384u
 /* Later combinations wait at most so long for a running one, which may be stuck on another key. */

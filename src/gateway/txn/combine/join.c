@@ -10,8 +10,8 @@
 #include "gateway/txn/combine/join.h"
 
 #include "base/mem.h"
-#include "format/script_message.h"
-#include "protocol/resp_reply.h"
+#include "base/protocol/resp_reply.h"
+#include "model/format/script_message.h"
 
 /* A cut makes the next round no shorter than this. An older leader takes so many scripts. */
 #define FEW_COMMANDS 32u

@@ -3,9 +3,9 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/protocol/resp_reply.h"
+#include "base/protocol/resp_writer.h"
 #include "gateway/txn/vote/window.h"
-#include "protocol/resp_reply.h"
-#include "protocol/resp_writer.h"
 
 /* Applying a combination takes some milliseconds. Running one at the gateway costs more. */
 #define COMBINED_KEYS 2048u

@@ -10,10 +10,10 @@
  */
 #include "base/assert.h"
 #include "base/codec.h"
-#include "data/slot.h"
-#include "env/shares.h"
+#include "base/env/shares.h"
+#include "base/protocol/resp_writer.h"
 #include "gateway/txn/fetched/large.h"
-#include "protocol/resp_writer.h"
+#include "model/data/slot.h"
 
 /* A guess that leads to fewer keys than this has not been worth its run. */
 #define GOOD_GUESS_KEYS 64u

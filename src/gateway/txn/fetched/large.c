@@ -3,8 +3,8 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "protocol/resp_reply.h"
-#include "protocol/resp_writer.h"
+#include "base/protocol/resp_reply.h"
+#include "base/protocol/resp_writer.h"
 
 /* Groups with pieces get an empty one at this interval, so that recovery leaves them (PIECE-5). */
 #define RENEWAL_MS (TXN_RECOVERY_HEARD_MS / 4u)

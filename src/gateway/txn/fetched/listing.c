@@ -8,13 +8,13 @@
 #include "base/endian.h"
 #include "base/glob.h"
 #include "base/prng.h"
+#include "base/protocol/resp_reply.h"
+#include "base/protocol/resp_writer.h"
 #include "command/events.h"
 #include "command/keys/scan.h"
-#include "data/slot.h"
 #include "gateway/txn/fetched/large.h"
-#include "keyspace/type.h"
-#include "protocol/resp_reply.h"
-#include "protocol/resp_writer.h"
+#include "model/data/slot.h"
+#include "model/keyspace/type.h"
 
 #define PLACE_END ((uint64_t)SLOT_COUNT << SCAN_CURSOR_SLOT_SHIFT)
 /* RANDOMKEY chooses among this many keys from a random place on. */

@@ -5,9 +5,9 @@
  * (PIECE-1). Pages that do not fit into it get pieces of their own (PIECE-8).
  */
 #include "base/mem.h"
-#include "data/slot.h"
 #include "gateway/txn/fetched/large.h"
-#include "notify/event.h"
+#include "messaging/notify/event.h"
+#include "model/data/slot.h"
 
 /* A head takes pages up to this size, which leaves room for its events. */
 #define HEAD_BYTES LIMIT_VALUE_BYTES

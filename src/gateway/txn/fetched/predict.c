@@ -22,7 +22,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "protocol/resp_reply.h"
+#include "base/protocol/resp_reply.h"
 
 #define REPLY_BYTES ((size_t)4 * MIB)
 /* Two keys of a series may be so far apart, because a script may skip some words or numbers. */

@@ -18,13 +18,13 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
+#include "base/env/shares.h"
 #include "base/level.h"
+#include "base/protocol/resp_writer.h"
 #include "command/events.h"
-#include "env/shares.h"
 #include "gateway/txn/fetched/large.h"
 #include "gateway/txn/vote/window.h"
-#include "keyspace/budget.h"
-#include "protocol/resp_writer.h"
+#include "model/keyspace/budget.h"
 
 /* A run may create this many extents, which is more than its limit on written bytes allows. */
 #define RUN_EXTENTS (UINT64_C(1) << 20)

@@ -5,9 +5,9 @@
 #include "base/fiber.h"
 #include "command/script/script.h"
 #include "gateway/txn/txn.h"
-#include "keyspace/view_recorded.h"
-#include "keyspace/write_set.h"
-#include "notify/changes.h"
+#include "messaging/notify/changes.h"
+#include "model/keyspace/view_recorded.h"
+#include "model/keyspace/write_set.h"
 
 struct plan_group;
 

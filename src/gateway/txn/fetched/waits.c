@@ -5,7 +5,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "protocol/resp_writer.h"
+#include "base/protocol/resp_writer.h"
 
 void txn_run_begin(struct txn *t)
 {

@@ -14,8 +14,8 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/mem.h"
-#include "data/slot.h"
 #include "gateway/txn/internal.h"
+#include "model/data/slot.h"
 
 struct absence_lock {
     struct list link; /* in manager.absence_locks */

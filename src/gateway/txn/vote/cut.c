@@ -11,9 +11,9 @@
  *
  * prepare.c drives the last two steps. Below LEVEL_CUT_LAPSE an ordinary vote takes their place.
  */
+#include "base/protocol/resp_writer.h"
 #include "base/units.h"
 #include "gateway/txn/internal.h"
-#include "protocol/resp_writer.h"
 
 /* A group's fastest probe counts, so that one stall does not raise the bound. */
 #define PROBES 2u

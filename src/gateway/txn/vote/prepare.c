@@ -21,9 +21,9 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/mem.h"
-#include "evict/census.h"
 #include "gateway/txn/fetched/large.h"
 #include "gateway/txn/vote/window.h"
+#include "model/evict/census.h"
 
 #define BIT(phase) (1u << (phase))
 #define GIVEN_UP (BIT(PART_ABORT) | BIT(PART_RELEASE))

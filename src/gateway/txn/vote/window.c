@@ -3,9 +3,9 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "command/growth.h"
-#include "evict/census.h"
 #include "gateway/txn/fetched/waits.h"
-#include "keyspace/bands.h"
+#include "model/evict/census.h"
+#include "model/keyspace/bands.h"
 
 /* Each kind has a queue and a window of its own, so that the slow ones delay no others. */
 enum credit_kind {

@@ -1,0 +1,350 @@
+#include "base/config/options_ports.h"
+
+#include <arpa/inet.h>
+#include <ctype.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <strings.h>
+
+#include "base/config/parser.h"
+
+static bool is_listed(const struct address_list *list, const char *address)
+{
+    for (uint32_t i = 0; i < list->count; i++) {
+        if (address_is_same(bytes_of_text(list->text[i]), bytes_of_text(address))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns the hosts of a list, each once, with this port. */
+static struct address_list at_port(const struct address_list *hosts, uint32_t port)
+{
+    struct address_list list = {0};
+    for (uint32_t i = 0; i < hosts->count; i++) {
+        const char *from = hosts->text[i];
+        char *to = list.text[list.count];
+        (void)snprintf(to,
+                       ADDRESS_BYTES,
+                       "%.*s:%" PRIu32,
+                       (int)(strrchr(from, ':') - from),
+                       from,
+                       port);
+        list.count += is_listed(&list, to) ? 0 : 1;
+    }
+    return list;
+}
+
+/* An operator who names a certificate believes that it is used. */
+static enum status check_tls(const struct options *o, struct error *error)
+{
+    bool is_used = tls_settings_are_used(&o->tls, o->tls_port != 0);
+    for (unsigned i = 0; i < TLS_PATH_COUNT && !is_used; i++) {
+        if (tls_settings_have(&o->tls, (enum tls_setting)i) &&
+            !tls_settings_have(&o->tls, TLS_CLUSTER)) {
+            return options_refuse(error,
+                                  "--%s has no effect without --tls-port or --tls-cluster",
+                                  tls_setting_name((enum tls_setting)i));
+        }
+    }
+    return tls_settings_check(&o->tls, o->tls_port != 0, "--", error);
+}
+
+/* --port 0 promises that no client is served without TLS. */
+static enum status settle_pair(const struct options *o,
+                               const char *option,
+                               struct address_list *plain,
+                               struct address_list *tls,
+                               struct error *error)
+{
+    if (tls->count > 0 && o->tls_port == 0) {
+        return options_refuse(error, "%s-tls needs --tls-port", option);
+    }
+    if (o->node.is_plain_closed && tls->count == 0) {
+        *tls = *plain;
+    }
+    if (o->node.is_plain_closed) {
+        plain->count = 0;
+    }
+    return STATUS_OK;
+}
+
+/* The announced port follows an address that --port 0 turns into one with TLS. */
+static void settle_announced(struct options *o,
+                             const struct address_list *with_tls,
+                             enum endpoint plain,
+                             enum endpoint tls)
+{
+    uint32_t *ports = o->node.announce_ports;
+    if (o->node.is_plain_closed && with_tls->count == 0 && ports[tls] == 0) {
+        ports[tls] = ports[plain];
+    }
+}
+
+static enum status settle_sentinel(struct options *o, struct error *error)
+{
+    bool has_text = o->sentinel_requirepass[0] != '\0';
+    bool has_file = o->sentinel_requirepass_file != NULL;
+    if (has_text && has_file) {
+        return options_refuse(
+            error,
+            "give --sentinel-requirepass or --sentinel-requirepass-file, not both");
+    }
+    if ((has_text || has_file) && o->listen_sentinel.count + o->listen_sentinel_tls.count == 0) {
+        return options_refuse(error,
+                              "--sentinel-requirepass%s protects nothing without --listen-sentinel",
+                              has_file ? "-file" : "");
+    }
+    settle_announced(o, &o->listen_sentinel_tls, ENDPOINT_SENTINEL, ENDPOINT_SENTINEL_TLS);
+    return settle_pair(o, "--listen-sentinel", &o->listen_sentinel, &o->listen_sentinel_tls, error);
+}
+
+static enum status settle_further_ports(struct options *o, struct error *error)
+{
+    settle_announced(o, &o->listen_cluster_tls, ENDPOINT_CLUSTER, ENDPOINT_CLUSTER_TLS);
+    enum status s = settle_pair(o,
+                                "--listen-cluster-clients",
+                                &o->listen_cluster,
+                                &o->listen_cluster_tls,
+                                error);
+    if (s != STATUS_OK) {
+        return s;
+    }
+    o->is_zookeeper_plain_closed = o->node.is_plain_closed && o->listen_zookeeper.count > 0 &&
+                                   o->listen_zookeeper_tls.count > 0;
+    return settle_pair(o,
+                       "--listen-zookeeper",
+                       &o->listen_zookeeper,
+                       &o->listen_zookeeper_tls,
+                       error);
+}
+
+static bool is_callable_host(const char *given)
+{
+    char address[ADDRESS_BYTES];
+    char host[ADDRESS_BYTES] = "";
+    struct in6_addr parsed;
+    if (!address_join(bytes_of_text(given), UINT16_MAX, address)) {
+        return false;
+    }
+    (void)bytes_copy(host, address_host(bytes_of_text(address)));
+    const char *at = host;
+    while (isalnum((unsigned char)*at) || *at == '-' || *at == '_' || *at == '.') {
+        at++;
+    }
+    return !address_host_is_any(bytes_of_text(host)) &&
+           (address[0] == '[' ? inet_pton(AF_INET6, host, &parsed) == 1 : *at == '\0');
+}
+
+enum status options_settle_ports(struct options *o, struct error *error)
+{
+    o->node.is_plain_closed = o->port == 0;
+    if (o->node.is_plain_closed && o->tls_port == 0) {
+        return options_refuse(error, "--port 0 leaves no port for clients; give --tls-port");
+    }
+    if (!o->node.is_plain_closed && o->port != OPTIONS_PORT_NOT_GIVEN) {
+        o->listen = at_port(&o->listen, o->port);
+    }
+    if (o->tls_port != 0) {
+        o->listen_tls = at_port(&o->listen, o->tls_port);
+    }
+    for (uint32_t i = 0; i < o->listen_tls.count && !o->node.is_plain_closed; i++) {
+        if (is_listed(&o->listen, o->listen_tls.text[i])) {
+            return options_refuse(
+                error,
+                "--tls-port %" PRIu32
+                ": that is the plain port; take another, or close the plain one with --port 0",
+                o->tls_port);
+        }
+    }
+    if (o->node.announce_host != NULL && !is_callable_host(o->node.announce_host)) {
+        return options_refuse(
+            error,
+            "--announce-host %s: name one host that clients can call, without a port",
+            o->node.announce_host);
+    }
+    if (o->node.zookeeper_timeout_min_ms > o->node.zookeeper_timeout_max_ms) {
+        return options_refuse(error,
+                              "--zookeeper-min-session-timeout %" PRIu32
+                              " is above --zookeeper-max-session-timeout %" PRIu32,
+                              o->node.zookeeper_timeout_min_ms,
+                              o->node.zookeeper_timeout_max_ms);
+    }
+    enum status s = settle_further_ports(o, error);
+    s = s == STATUS_OK ? settle_sentinel(o, error) : s;
+    return s == STATUS_OK ? check_tls(o, error) : s;
+}
+
+static bool is_exposed(const char *address)
+{
+    struct bytes host = address_host(bytes_of_text(address));
+    return host.size > 0 && !address_host_is_loopback(host);
+}
+
+/* Returns the first address beyond loopback, or NULL. */
+static const char *find_exposed(const struct address_list *list)
+{
+    for (uint32_t i = 0; i < list->count; i++) {
+        if (is_exposed(list->text[i])) {
+            return list->text[i];
+        }
+    }
+    return NULL;
+}
+
+/* Counts the ports for clients and peers that are bound at this address. */
+static int count_uses(const struct options *o, const char *address)
+{
+    bool is_peer = address_is_same(bytes_of_text(address), bytes_of_text(o->peer_listen));
+    return (!o->node.is_plain_closed && is_listed(&o->listen, address)) +
+           is_listed(&o->listen_tls, address) + is_listed(&o->listen_cluster, address) +
+           is_listed(&o->listen_cluster_tls, address) + is_listed(&o->listen_zookeeper, address) +
+           is_listed(&o->listen_zookeeper_tls, address) + is_listed(&o->listen_sentinel, address) +
+           is_listed(&o->listen_sentinel_tls, address) +
+           (o->listen_peers.count > 0 ? is_listed(&o->listen_peers, address) : is_peer);
+}
+
+static bool is_password_given(const struct options *o)
+{
+    return o->requirepass[0] != '\0' || o->requirepass_file != NULL;
+}
+
+/* A star must be a whole first label, or `*example.com` would admit a stranger's domain. */
+static bool are_host_names(const char *list)
+{
+    for (const char *at = list; *at != '\0'; at++) {
+        bool is_star = *at == '*' && (at == list || strchr(", ", at[-1]) != NULL) &&
+                       strchr("., ", at[1]) != NULL;
+        if (!is_star && !isalnum((unsigned char)*at) && strchr("-_., ", *at) == NULL) {
+            return false;
+        }
+    }
+    return true;
+}
+
+enum status options_check_http(const struct options *o, struct error *error)
+{
+    const char *when = o->http_auth_clients;
+    if (when != NULL && strcasecmp(when, "yes") != 0 && strcasecmp(when, "no") != 0) {
+        return options_refuse(error, "--http-auth-clients %s: there are yes and no", when);
+    }
+    if (o->http_hosts != NULL && !are_host_names(o->http_hosts)) {
+        return options_refuse(error,
+                              "--http-hosts %s: write NAME,*.NAME without schemes or ports",
+                              o->http_hosts);
+    }
+    if (o->http == NULL) {
+        return STATUS_OK;
+    }
+    if (address_host(bytes_of_text(o->http)).size == 0) {
+        return options_refuse(error, "--http %s: write it as HOST:PORT, IPv6 in brackets", o->http);
+    }
+    if (count_uses(o, o->http) > 0) {
+        return options_refuse(error,
+                              "--http %s: that port is for clients or peers; take another",
+                              o->http);
+    }
+    if (o->insecure || !is_exposed(o->http) || (is_password_given(o) && o->tls_port != 0)) {
+        return STATUS_OK;
+    }
+    return options_refuse(error,
+                          "--http %s: beyond loopback this node needs %s%sor else --insecure",
+                          o->http,
+                          is_password_given(o) ? "" : "a password (--requirepass-file), ",
+                          o->tls_port != 0 ? "" : "TLS (--tls-port), ");
+}
+
+/* The address is NULL if the option has none beyond loopback. */
+static enum status check_guards(const struct options *o,
+                                const char *option,
+                                const char *address,
+                                bool is_plain,
+                                struct error *error)
+{
+    if (o->insecure || address == NULL) {
+        return STATUS_OK;
+    }
+    bool has_password = is_password_given(o);
+    bool has_plain_peers = o->peer_listen[0] != '\0' && tls_settings_cluster(&o->tls) != TLS_YES;
+    if (has_password && !is_plain && !has_plain_peers) {
+        return STATUS_OK;
+    }
+    const char *to_close = o->tls_port != 0
+                               ? "no plain port (--port 0), "
+                               : "TLS instead of the plain port (--tls-port and --port 0), ";
+    return options_refuse(error,
+                          "%s %s: beyond loopback this node needs %s%s%sor else --insecure",
+                          option,
+                          address,
+                          has_password ? "" : "a password (--requirepass-file), ",
+                          is_plain ? to_close : "",
+                          has_plain_peers ? "TLS between nodes (--tls-cluster yes), " : "");
+}
+
+static enum status check_list(const struct options *o,
+                              const char *option,
+                              const struct address_list *list,
+                              struct error *error)
+{
+    for (uint32_t i = 0; i < list->count; i++) {
+        if (count_uses(o, list->text[i]) > 1) {
+            return options_refuse(error,
+                                  "%s %s: that port has another use; take another",
+                                  option,
+                                  list->text[i]);
+        }
+    }
+    bool is_plain =
+        list == &o->listen_cluster || list == &o->listen_zookeeper || list == &o->listen_sentinel;
+    return check_guards(o, option, find_exposed(list), is_plain, error);
+}
+
+/* --zookeeper-user waives the password, so only certificates can keep strangers out. */
+static enum status check_zookeeper(const struct options *o, struct error *error)
+{
+    const char *with_tls =
+        o->node.is_plain_closed ? "--listen-zookeeper" : "--listen-zookeeper-tls";
+    enum status s = check_list(o, "--listen-zookeeper", &o->listen_zookeeper, error);
+    s = s == STATUS_OK ? check_list(o, with_tls, &o->listen_zookeeper_tls, error) : s;
+    if (s == STATUS_OK && o->node.zookeeper_user != NULL && !o->insecure &&
+        find_exposed(&o->listen_zookeeper_tls) != NULL &&
+        tls_settings_auth_clients(&o->tls) != TLS_YES) {
+        return options_refuse(
+            error,
+            "--zookeeper-user: beyond loopback this node needs certificates of clients "
+            "(--tls-auth-clients yes), or else --insecure");
+    }
+    return s;
+}
+
+/*
+ * This port tells only addresses, so it needs no password of its own. It does need TLS, because
+ * clients take the cluster's password to whatever address they are told.
+ */
+static enum status check_sentinel(const struct options *o, struct error *error)
+{
+    const char *with_tls = o->node.is_plain_closed ? "--listen-sentinel" : "--listen-sentinel-tls";
+    enum status s = check_list(o, "--listen-sentinel", &o->listen_sentinel, error);
+    return s == STATUS_OK ? check_list(o, with_tls, &o->listen_sentinel_tls, error) : s;
+}
+
+enum status options_check_exposure(const struct options *o, struct error *error)
+{
+    if (is_listed(&o->listen_tls, o->peer_listen)) {
+        return options_refuse(error,
+                              "--tls-port %" PRIu32 ": that is the port for peers; take another",
+                              o->tls_port);
+    }
+    const char *peer = is_exposed(o->peer_listen) ? o->peer_listen : NULL;
+    const char *with_tls =
+        o->node.is_plain_closed ? "--listen-cluster-clients" : "--listen-cluster-clients-tls";
+    enum status s =
+        check_guards(o, "--listen", find_exposed(&o->listen), !o->node.is_plain_closed, error);
+    s = s == STATUS_OK ? check_list(o, "--listen-cluster-clients", &o->listen_cluster, error) : s;
+    s = s == STATUS_OK ? check_list(o, with_tls, &o->listen_cluster_tls, error) : s;
+    s = s == STATUS_OK ? check_zookeeper(o, error) : s;
+    s = s == STATUS_OK ? check_sentinel(o, error) : s;
+    s = s == STATUS_OK ? check_list(o, "--listen-peers", &o->listen_peers, error) : s;
+    return s == STATUS_OK ? check_guards(o, "--peer", peer, false, error) : s;
+}

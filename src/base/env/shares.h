@@ -1,0 +1,71 @@
+/*
+ * This table divides the memory of a small node among its consumers (MEM-1). A share only lowers a
+ * bound that its room has anyway. docs/reference/memory.md adds them up.
+ */
+#ifndef ENV_SHARES_H
+#define ENV_SHARES_H
+
+#include "base/env/env.h"
+#include "base/units.h"
+
+/* With so much memory, the fixed limits and windows are enough, and no share applies. */
+#define MEMORY_AMPLE_BYTES ((uint64_t)8192 * MIB)
+/* A node with less gets the shares of this size. */
+#define MEMORY_BYTES_MIN ((uint64_t)256 * MIB)
+#define MEMORY_UNBOUNDED (UINT64_MAX / 4)
+
+/* Each value is a divisor: 8 means an eighth of the limit. */
+enum share {
+    SHARE_CACHE = 8,           /* the default of --cache-memory */
+    SHARE_BUFFERS = 8,         /* the default of --buffer-memory */
+    SHARE_WRITE_BUFFER = 64,   /* rows that wait for a write-back */
+    SHARE_MEMTABLE = 64,       /* A larger write-back is flushed before the next. */
+    SHARE_NEW_ENTRIES = 64,    /* applied entries that wait for a write-back */
+    SHARE_KEPT_ENTRIES = 32,   /* entries that stay after it, for followers */
+    SHARE_PINNED_ENTRIES = 32, /* entries behind snapshots, unless they are spooled */
+    SHARE_UNAPPLIED = 32,      /* entries that a follower fetches, or cannot apply yet */
+    SHARE_LOG = 64,            /* entries that wait for a sync; a follower has twice as much */
+    SHARE_REPLIES = 64,        /* long replies of one turn, and those queued for one peer */
+    SHARE_TASKS = 64,          /* Beyond it, long reads run one by one, and so do long writes. */
+    SHARE_FETCHED = 16,        /* rows that transactions have fetched */
+    SHARE_SCRIPTS = 8,         /* Lua */
+    SHARE_SCRIPT_TEXTS = 128,  /* each of the two caches of scripts */
+    SHARE_MESSAGES = 64,       /* published messages that wait for their delivery */
+    SHARE_SOCKET = 8192,       /* what the kernel has not yet sent to one client */
+    SHARE_CLIENTS = 65536,     /* This gives the default of --maxclients. */
+};
+
+static inline bool memory_is_small(const struct env *env)
+{
+    return env->memory.bytes != 0;
+}
+
+static inline uint64_t memory_share(const struct env *env, enum share share)
+{
+    return memory_is_small(env) ? env->memory.bytes / share : MEMORY_UNBOUNDED;
+}
+
+/* Returns the value of env.memory.bytes for a limit, which is 0 if it is unknown. */
+uint64_t memory_shared_bytes(uint64_t limit);
+
+/* ---- what any node of the cluster must be able to hold (MEM-2) ------------------------------- */
+
+/* An argument, or a row that is written, counts this much beyond its size. */
+#define MEMORY_ARGUMENT_BYTES 64u
+#define MEMORY_ELEMENT_BYTES_MIN ((uint64_t)2 * MIB)
+/* Every refusal ends like this. */
+#define MEMORY_HINT "with the memory of these nodes (--memory-limit)"
+
+static inline bool memory_is_any_small(const struct env *env)
+{
+    return env->memory.least_bytes != 0;
+}
+
+/* Limits a command, a transaction, what either writes, and the reply to a read. */
+uint64_t memory_request_bytes_max(const struct env *env);
+/* Returns that limit rounded up to MiB, or 0 if the fixed limits of a command are enough. */
+uint64_t memory_budget_bytes(const struct env *env);
+/* Limits an element of a collection. */
+uint64_t memory_element_bytes_max(const struct env *env);
+
+#endif

@@ -1,0 +1,85 @@
+#include "messaging/pubsub/record.h"
+
+#include "base/codec.h"
+#include "base/limits.h"
+
+/* A header has the type, the kind of topic, and two numbers that depend on the type. */
+#define HEADER_BYTES 10u
+
+size_t topic_name_bytes_max(enum topic_kind kind)
+{
+    return kind == TOPIC_PATTERN ? LIMIT_PATTERN_BYTES : LIMIT_CHANNEL_BYTES;
+}
+
+/* Of a pattern, only the part before its first special character is looked at. */
+static bool may_begin_with(struct topic_name topic, const char *start)
+{
+    for (size_t i = 0; start[i] != '\0' && i < topic.name.size; i++) {
+        uint8_t c = topic.name.data[i];
+        if (c != (uint8_t)start[i]) {
+            return topic.kind == TOPIC_PATTERN && (c == '*' || c == '?' || c == '[' || c == '\\');
+        }
+    }
+    return topic.name.size > strlen(start);
+}
+
+bool topic_is_of_keys(struct topic_name topic)
+{
+    return topic.kind != TOPIC_SHARD_CHANNEL &&
+           (may_begin_with(topic, PUBSUB_KEYSPACE) || may_begin_with(topic, PUBSUB_KEYEVENT));
+}
+
+static bool has_nonce(const struct pubsub_record *r)
+{
+    return r->type == PUBSUB_NONCE_TALLY || r->type == PUBSUB_POLL;
+}
+
+void pubsub_record_append(struct buf *out, const struct pubsub_record *r)
+{
+    struct encoder e = encoder_append(out, HEADER_BYTES);
+    encode_u8(&e, (uint8_t)r->type);
+    encode_u8(&e, (uint8_t)r->topic.kind);
+    if (r->type == PUBSUB_MESSAGE || r->type == PUBSUB_INTEREST) {
+        encode_u32(&e, (uint32_t)r->topic.name.size);
+        encode_u32(&e, (uint32_t)(r->type == PUBSUB_MESSAGE ? r->text.size : r->count));
+        buf_append_bytes(out, r->topic.name);
+        buf_append_bytes(out, r->text);
+        return;
+    }
+    encode_u32(&e, r->node);
+    encode_u32(&e, r->type == PUBSUB_SETTING ? r->flags : r->start_number);
+    buf_append_u64(out, r->count);
+    if (has_nonce(r)) {
+        buf_append_u64(out, r->nonce);
+    }
+}
+
+bool pubsub_record_take(struct bytes *rest, struct pubsub_record *r)
+{
+    struct decoder d = decoder_of(*rest);
+    *r = (struct pubsub_record){.type = (enum pubsub_record_type)decode_u8(&d)};
+    r->topic.kind = (enum topic_kind)decode_u8(&d);
+    uint32_t first = decode_u32(&d);
+    uint32_t second = decode_u32(&d);
+    if (r->type == PUBSUB_MESSAGE) {
+        decoder_require(&d, r->topic.kind != TOPIC_PATTERN && second <= LIMIT_MESSAGE_BYTES);
+        r->topic.name = decode_bytes(&d, first);
+        r->text = decode_bytes(&d, second);
+    } else if (r->type == PUBSUB_INTEREST) {
+        decoder_require(&d, second <= LIMIT_CONNECTIONS);
+        r->topic.name = decode_bytes(&d, first);
+        r->count = second;
+    } else {
+        decoder_require(&d, pubsub_record_is_tally(r) || r->type == PUBSUB_SETTING);
+        r->node = first;
+        *(r->type == PUBSUB_SETTING ? &r->flags : &r->start_number) = second;
+        r->count = decode_u64(&d);
+        r->nonce = has_nonce(r) ? decode_u64(&d) : 0;
+    }
+    if (d.has_failed || r->topic.kind >= TOPIC_KIND_COUNT ||
+        r->topic.name.size > topic_name_bytes_max(r->topic.kind)) {
+        return false;
+    }
+    *rest = d.rest;
+    return true;
+}

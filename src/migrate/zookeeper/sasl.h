@@ -1,9 +1,0 @@
-#ifndef MIGRATE_ZOOKEEPER_SASL_H
-#define MIGRATE_ZOOKEEPER_SASL_H
-
-#include "migrate/zookeeper/walk.h"
-
-/* Logs a new session in by DIGEST-MD5, as source->sasl says. Only IO is worth another try. */
-MUST_CHECK enum status walk_log_in_by_sasl(struct walk_source *source, struct error *error);
-
-#endif

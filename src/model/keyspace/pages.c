@@ -1,0 +1,236 @@
+#include "model/keyspace/pages.h"
+
+#include "base/endian.h"
+#include "base/mem.h"
+#include "model/data/slot.h"
+#include "model/keyspace/budget.h"
+
+#define NUMBER_BYTES 4u
+/* A leaf has about this size after a split. A prefetch beyond a smaller page does no harm. */
+#define WARMED_BYTES (LIMIT_PAGE_BYTES / 2)
+
+static struct bytes key_of(uint32_t number, uint8_t out_key[NUMBER_BYTES])
+{
+    put_u32_be(out_key, number);
+    return bytes_of(out_key, NUMBER_BYTES);
+}
+
+/* Returns the index of the page in p->few, or p->few_count. */
+static uint32_t find_few(const struct pages *p, uint32_t number)
+{
+    uint32_t i = 0;
+    while (i < p->few_count && p->few_numbers[i] != number) {
+        i++;
+    }
+    return i;
+}
+
+static struct blob *find_changed(const struct pages *p, uint32_t number)
+{
+    uint8_t key[NUMBER_BYTES];
+    struct omap_item item;
+    uint32_t i = find_few(p, number);
+    if (i < p->few_count) {
+        return p->few[i];
+    }
+    return p->more != NULL && omap_get(p->more, key_of(number, key), &item) ? item.value : NULL;
+}
+
+static void put_changed(struct pages *p, uint32_t number, struct blob *page)
+{
+    uint8_t key[NUMBER_BYTES];
+    uint32_t i = find_few(p, number);
+    if (i < p->few_count) {
+        blob_unref(p->few[i]);
+        p->few[i] = page;
+    } else if (i < PAGES_FEW) {
+        p->few_numbers[i] = number;
+        p->few[p->few_count++] = page;
+    } else {
+        if (p->more == NULL) {
+            p->more = mem_alloc_zero(sizeof *p->more);
+        }
+        omap_put(p->more, key_of(number, key), page);
+    }
+}
+
+void pages_open(struct pages *p, struct view *view, struct bytes key, const struct extent *extent)
+{
+    *p = (struct pages){.view = view, .key = key, .extent = *extent};
+}
+
+void pages_close(struct pages *p)
+{
+    if (p->budgeted_bytes > 0) {
+        p->view->execution->budget.page_bytes -= p->budgeted_bytes;
+        p->budgeted_bytes = 0;
+    }
+    while (p->few_count > 0) {
+        blob_unref(p->few[--p->few_count]);
+    }
+    if (p->more != NULL) {
+        omap_deinit(p->more);
+        mem_free(p->more);
+        p->more = NULL;
+    }
+}
+
+void pages_abandon(struct pages *p)
+{
+    pages_close(p);
+    p->charged_bytes = 0;
+    p->extent = (struct extent){0};
+}
+
+void pages_afford(struct pages *p, uint64_t held_bytes)
+{
+    if (p->status == STATUS_OK && !budget_allows_held(p->view, held_bytes)) {
+        p->status = STATUS_NOT_CACHED;
+    }
+}
+
+void pages_damaged(struct pages *p)
+{
+    if (p->status == STATUS_OK) {
+        p->view->ops->damaged(p->view);
+        budget_void(p->view);
+        p->status = STATUS_NOT_CACHED;
+    }
+}
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+struct blob *pages_peek(struct pages *p, uint32_t number)
+{
+    if (number >= p->extent.count) {
+        pages_damaged(p);
+    }
+    if (p->status != STATUS_OK) {
+        return NULL;
+    }
+    struct blob *page = find_changed(p, number);
+    if (page != NULL) {
+        return blob_ref(page);
+    }
+    struct page_name name = extent_page(&p->extent, number);
+    enum status status = p->view->ops->get_page(p->view, &name, &page);
+    if (status == STATUS_NOT_FOUND) {
+        pages_damaged(p);
+    }
+    if (status != STATUS_OK) {
+        return NULL;
+    }
+    /* Most pages are not in the CPU cache. Waiting for the size first would double the wait. */
+#pragma GCC unroll 8
+    for (uintptr_t at = 0; at < WARMED_BYTES; at += CPU_LINE_BYTES) {
+        __builtin_prefetch((const void *)((uintptr_t)page + at));
+    }
+    page = blob_ref(page); /* The view lends the page only until the command pauses. */
+    if (!pages_spend(p, WORK_PAGE)) {
+        blob_unref(page);
+        return NULL;
+    }
+    return page;
+}
+
+struct blob *pages_get(struct pages *p, uint32_t number)
+{
+    struct blob *page = NULL;
+    while ((page = pages_peek(p, number)) == NULL && p->status == STATUS_OK) {
+        p->has_waited = true;
+        p->status = view_pause(p->view) ? STATUS_OK : STATUS_NOT_CACHED;
+    }
+    return page;
+}
+
+struct blob *pages_get_towards(struct pages *p, uint32_t number, uint32_t last)
+{
+    struct blob *page = pages_peek(p, number);
+    for (uint32_t i = 0, next = number; page == NULL && i < PAGES_AHEAD_MAX && next != last; i++) {
+        next = next < last ? next + 1 : next - 1;
+        blob_unref(pages_peek(p, next));
+    }
+    return page != NULL ? page : pages_get(p, number);
+}
+
+uint64_t pages_sample(struct pages *p, uint64_t most, uint64_t bytes_max)
+{
+    uint32_t all = p->extent.count;
+    uint64_t count = MIN(most, all);
+    uint64_t sum = 0;
+    uint64_t read = 0;
+    for (; read < count && sum < bytes_max && p->status == STATUS_OK; read++) {
+        uint32_t number = (uint32_t)(read * all / count);
+        struct blob *page = pages_get_towards(p, number, count == all ? all - 1 : number);
+        sum += page != NULL ? page->size : 0;
+        blob_unref(page);
+    }
+    return read > 0 ? sum + sum / read * (all - read) : 0;
+}
+
+/* ---- changing -------------------------------------------------------------------------------- */
+
+uint32_t pages_add(struct pages *p)
+{
+    if (!view_has_pages(p->view) || p->extent.count == UINT32_MAX) {
+        pages_fail(p, STATUS_TOO_LARGE);
+        return 0;
+    }
+    if (p->extent.count == 0) {
+        struct extent_id *next = &p->view->execution->extent_next;
+        p->extent = (struct extent){.id = *next, .slot = slot_of_key(p->key)};
+        next->serial++;
+    }
+    return p->extent.count++;
+}
+
+void pages_set(struct pages *p, uint32_t number, struct blob *page)
+{
+    if (number >= p->extent.count) {
+        pages_damaged(p);
+    }
+    const struct blob *old = find_changed(p, number);
+    if (budget_bytes(p->view) > 0) {
+        uint64_t change = budget_page_charge(page) - budget_page_charge(old);
+        p->budgeted_bytes += change;
+        p->view->execution->budget.page_bytes += change;
+        pages_afford(p, p->view->execution->budget.page_bytes);
+    }
+    p->charged_bytes -= view_page_charge(old);
+    p->charged_bytes += view_page_charge(page);
+    put_changed(p, number, page);
+    if (p->view->execution != NULL) {
+        p->view->execution->changed_bytes = p->charged_bytes;
+    }
+    if (pages_spend(p, WORK_PAGE) && p->charged_bytes > LIMIT_CHANGED_PAGES_BYTES) {
+        p->status = STATUS_TOO_LARGE;
+    }
+}
+
+bool pages_is_own(const struct pages *p, uint32_t number, const struct blob *page)
+{
+    return page->refs == 2 && find_changed(p, number) == page;
+}
+
+static void save_page(struct pages *p, uint32_t number, struct blob *page)
+{
+    struct page_name name = extent_page(&p->extent, number);
+    p->view->ops->put_page(p->view, &name, blob_ref(page));
+}
+
+void pages_save(struct pages *p, const struct object *object)
+{
+    const struct omap_node *at = NULL;
+    struct omap_item item;
+    ensure(p->status == STATUS_OK);
+    for (uint32_t i = 0; i < p->few_count; i++) {
+        save_page(p, p->few_numbers[i], p->few[i]);
+    }
+    while (p->more != NULL && omap_next(p->more, &at, &item)) {
+        save_page(p, get_u32_be(item.key.data), item.value);
+    }
+    struct object saved = *object;
+    saved.extent = p->extent;
+    enum status status = view_put(p->view, p->key, &saved);
+    ensure(status == STATUS_OK); /* The command has read the key. */
+}

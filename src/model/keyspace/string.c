@@ -1,0 +1,254 @@
+#include "model/keyspace/string.h"
+
+#include "base/endian.h"
+#include "base/mem.h"
+
+#define LENGTH_BYTES 4u
+
+_Static_assert(LIMIT_VALUE_BYTES <= LIMIT_CHANGED_PAGES_BYTES &&
+                   STRING_PAGE_BYTES >= LIMIT_PAGE_BYTES,
+               "a command may change all pages of a string");
+
+static const uint8_t zeros[STRING_PAGE_BYTES];
+
+static uint32_t page_of(size_t offset)
+{
+    return (uint32_t)(offset / STRING_PAGE_BYTES);
+}
+
+static uint32_t page_count(size_t size)
+{
+    return page_of(size + STRING_PAGE_BYTES - 1);
+}
+
+/* Returns how many of the bytes from `at` to `end` lie in the page of the first one. */
+static size_t piece_size(size_t at, size_t end)
+{
+    size_t room = STRING_PAGE_BYTES - at % STRING_PAGE_BYTES;
+    return MIN(end - at, room);
+}
+
+size_t string_size_of(const struct object *object)
+{
+    if (!object_has_pages(object)) {
+        return object->value.size;
+    }
+    return object->value.size == LENGTH_BYTES ? get_u32_le(object->value.data) : 0;
+}
+
+void string_open(struct string *s, struct view *view, struct bytes key, const struct object *object)
+{
+    s->object = object != NULL ? *object : (struct object){.type = OBJECT_TYPE_STRING};
+    s->size = string_size_of(&s->object);
+    s->is_there = object != NULL;
+    s->is_changed = false;
+    s->copy = NULL;
+    struct extent extent = s->object.extent;
+    pages_open(&s->pages, view, key, &extent);
+    if (!string_is_flat(s) &&
+        (s->size > LIMIT_VALUE_BYTES || page_count(s->size) != s->pages.extent.count)) {
+        pages_damaged(&s->pages);
+    }
+}
+
+void string_close(struct string *s)
+{
+    pages_close(&s->pages);
+    mem_free(s->copy);
+}
+
+bool string_expect(struct string *s, size_t size)
+{
+    return size > WORK_STEP ? pages_spend(&s->pages, WORK_STEP + 1) : string_is_ok(s);
+}
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+/* Works like pages_get_towards, and checks the page's size. */
+static struct blob *get_page(struct string *s, uint32_t number, uint32_t last)
+{
+    struct blob *page = pages_get_towards(&s->pages, number, last);
+    if (page != NULL && page->size > piece_size((size_t)number * STRING_PAGE_BYTES, s->size)) {
+        pages_damaged(&s->pages);
+        blob_unref(page);
+        return NULL;
+    }
+    return page;
+}
+
+/* Visits the stored bytes of one page and then its padding. Returns false to end the visit. */
+static bool visit_page(struct string *s, size_t at, size_t end, string_piece_fn fn, void *ctx)
+{
+    struct blob *page = get_page(s, page_of(at), page_of(end - 1));
+    if (page == NULL) {
+        return false;
+    }
+    size_t from = at % STRING_PAGE_BYTES;
+    size_t size = piece_size(at, end);
+    size_t stored = page->size > from ? page->size - from : 0;
+    stored = MIN(stored, size);
+    bool goes_on = stored == 0 || fn(ctx, at, bytes_of(blob_bytes(page).data + from, stored));
+    blob_unref(page);
+    return goes_on && (stored == size || fn(ctx, at + stored, bytes_of(zeros, size - stored)));
+}
+
+void string_visit(struct string *s, size_t offset, size_t size, string_piece_fn fn, void *ctx)
+{
+    size_t end = offset + size;
+    bool goes_on = string_is_ok(s);
+    ensure(!goes_on || end <= s->size);
+    for (size_t at = offset; goes_on && at < end; at += piece_size(at, end)) {
+        if (!pages_spend(&s->pages, piece_size(at, end))) {
+            return;
+        }
+        goes_on = string_is_flat(s)
+                      ? fn(ctx, at, bytes_of(s->object.value.data + at, piece_size(at, end)))
+                      : visit_page(s, at, end, fn, ctx);
+    }
+}
+
+static bool copy_piece(void *ctx, size_t offset, struct bytes piece)
+{
+    uint8_t **to = ctx;
+    (void)offset;
+    memcpy(*to, piece.data, piece.size);
+    *to += piece.size;
+    return true;
+}
+
+void string_read(struct string *s, size_t offset, size_t size, uint8_t *out_bytes)
+{
+    string_visit(s, offset, size, copy_piece, (void *)&out_bytes);
+}
+
+/* Gives the handle its own copy of the bytes, padded with zeros to `size`. */
+static struct bytes make_copy(struct string *s, size_t size)
+{
+    pages_afford(&s->pages, size);
+    if (string_expect(s, size)) {
+        uint8_t *copy = mem_alloc_zero(size);
+        string_read(s, 0, s->size, copy);
+        mem_free(s->copy);
+        s->copy = copy;
+    }
+    return bytes_of(s->copy, string_is_ok(s) ? size : 0);
+}
+
+struct bytes string_whole(struct string *s)
+{
+    return string_is_flat(s) && string_is_ok(s) ? s->object.value : make_copy(s, s->size);
+}
+
+/* ---- changing -------------------------------------------------------------------------------- */
+
+static struct blob *page_from(struct bytes piece)
+{
+    return memcmp(piece.data, zeros, piece.size) == 0 ? blob_create(0) : blob_copy(piece);
+}
+
+/* Overwrites bytes within one page. A page that is covered to its end need not be read. */
+static void change_page(struct string *s, size_t at, struct bytes piece)
+{
+    size_t from = at % STRING_PAGE_BYTES;
+    size_t end = from + piece.size;
+    uint32_t number = page_of(at);
+    if (from == 0 && piece.size == piece_size(at, s->size)) {
+        pages_set(&s->pages, number, page_from(piece));
+        return;
+    }
+    struct blob *old = get_page(s, number, number);
+    if (old != NULL && old->size >= end && pages_is_own(&s->pages, number, old)) {
+        memcpy(old->data + from, piece.data, piece.size);
+    } else if (old != NULL && pages_spend(&s->pages, STRING_PAGE_BYTES)) {
+        size_t old_size = old->size;
+        struct blob *page = blob_create(MAX(old_size, end));
+        memcpy(page->data, blob_bytes(old).data, old_size);
+        memset(page->data + old_size, 0, page->size - old_size);
+        memcpy(page->data + from, piece.data, piece.size);
+        pages_set(&s->pages, number, page);
+    }
+    blob_unref(old);
+}
+
+/* Works like string_change when s->size is the new size already. */
+static void change_pages(struct string *s, size_t offset, struct bytes part)
+{
+    struct pages *p = &s->pages;
+    size_t end = offset + part.size;
+    (void)string_expect(s, part.size);
+    while (string_is_ok(s) && p->extent.count < page_count(s->size)) {
+        pages_set(p, pages_add(p), blob_create(0));
+    }
+    for (size_t at = offset; at < end && pages_spend(p, piece_size(at, end));
+         at += piece_size(at, end)) {
+        change_page(s, at, bytes_of(part.data + (at - offset), piece_size(at, end)));
+    }
+}
+
+void string_split(struct string *s)
+{
+    ensure(string_is_flat(s));
+    s->is_changed = true;
+    change_pages(s, 0, s->object.value);
+}
+
+void string_change(struct string *s, size_t offset, struct bytes part)
+{
+    size_t size = MAX(offset + part.size, s->size);
+    if (!string_is_ok(s)) {
+        return;
+    }
+    ensure(size <= LIMIT_VALUE_BYTES);
+    s->is_changed = true;
+    if (string_is_flat(s) && (size <= STRING_EDITED_FLAT_BYTES || !view_has_pages(s->pages.view))) {
+        if (s->copy == NULL || size > s->size) {
+            s->object.value = make_copy(s, size);
+            s->size = size;
+        }
+        if (string_is_ok(s) && !view_copy(s->pages.view, s->copy + offset, part)) {
+            s->pages.status = STATUS_NOT_CACHED;
+        }
+        return;
+    }
+    if (string_is_flat(s)) {
+        string_split(s);
+    }
+    s->size = size;
+    change_pages(s, offset, part);
+}
+
+void string_save(struct string *s)
+{
+    uint8_t length[LENGTH_BYTES];
+    struct object object = s->object;
+    if (!string_is_flat(s)) {
+        put_u32_le(length, (uint32_t)s->size);
+        object.value = bytes_of(length, sizeof length);
+    }
+    pages_save(&s->pages, &object);
+}
+
+/* ---- whole values ---------------------------------------------------------------------------- */
+
+bool string_needs_pages(const struct view *view, const struct object *object)
+{
+    return object->value.size > STRING_FLAT_BYTES && object_is_plain(object) &&
+           view_has_pages(view);
+}
+
+bool string_store(struct view *view, struct bytes key, const struct object *object)
+{
+    if (!string_needs_pages(view, object)) {
+        enum status status = view_put(view, key, object);
+        ensure(status == STATUS_OK); /* The command has read the key. */
+        return true;
+    }
+    struct string s;
+    string_open(&s, view, key, object);
+    string_split(&s);
+    if (string_is_ok(&s)) {
+        string_save(&s);
+    }
+    string_close(&s);
+    return string_is_ok(&s);
+}

@@ -1,0 +1,49 @@
+/*
+ * This table has a row for each type of object. Code that serves several types asks the row, and
+ * names none of them.
+ */
+#ifndef KEYSPACE_TYPE_H
+#define KEYSPACE_TYPE_H
+
+#include "model/keyspace/worktable.h"
+
+struct verifier;
+
+/* This is one element of any collection. Its bytes are borrowed. */
+struct element_parts {
+    struct bytes name;   /* an element of a list, a field or a member */
+    uint64_t expires_ms; /* of a field, or 0 */
+    struct bytes value;  /* empty unless the type has values */
+    double score;        /* 0 unless the type has scores, and never NaN */
+};
+
+/* A string has no tree, and a stream no elements, so their rows are nearly empty. */
+struct type_ops {
+    const char *name; /* as TYPE answers it */
+    /* OBJECT ENCODING answers these before and after the tree has got a seed. */
+    const char *small_encoding;
+    const char *large_encoding;
+    /* Returns the number of elements. Their items have the lowest ranks of the tree. */
+    uint64_t (*count)(const struct tree *t);
+    /* Decodes any item of the tree, from which the result then borrows. */
+    struct element_parts (*decode)(struct tree *t, const struct item *item);
+    /* The next two work like hash_delete and hash_load. They are NULL if names may repeat. */
+    bool (*remove)(struct tree *t, struct bytes name);
+    void (*load)(struct worktable *w);
+    bool (*verify)(struct verifier *v, const struct item *item);
+    bool has_values;
+    bool has_scores;  /* never together with values */
+    bool is_sortable; /* SORT accepts it. */
+    bool is_awaited;  /* A blocking command may wait for its elements. */
+};
+
+extern const struct type_ops type_table[OBJECT_TYPE_END];
+
+/* The type must be valid, as that of a decoded object is. */
+static inline const struct type_ops *type_ops(enum object_type type)
+{
+    ensure(type >= OBJECT_TYPE_STRING && type < OBJECT_TYPE_END);
+    return &type_table[type];
+}
+
+#endif

@@ -1,0 +1,395 @@
+#include "program/main/configuration.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <glob.h>
+#include <libgen.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "adapters/uv/uv_env.h"
+#include "adapters/uv/uv_log.h"
+#include "base/config/options_siblings.h"
+#include "base/env/shares.h"
+#include "base/level.h"
+#include "base/mem.h"
+#include "cluster/cluster.h"
+#include "cluster/identity/identity.h"
+#include "command/admin/settings_table.h"
+#include "program/main/cores.h"
+#include "program/main/memory.h"
+#include "program/main/siblings/directories.h"
+#include "program/verbs/exit.h"
+#include "program/verbs/files/descriptor.h"
+#include "program/verbs/files/password.h"
+#include "program/verbs/usage.h"
+#include "security/acl/password.h"
+
+/* ---- the machine ----------------------------------------------------------------------------- */
+
+static enum status read_file(const char *path, struct buf *out, struct error *error)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    enum status s = STATUS_OK;
+    if (fd < 0 || !descriptor_read(fd, DESCRIPTOR_NEXT, buf_room(out), out)) {
+        s = errno == ENOENT ? STATUS_NOT_FOUND : STATUS_IO;
+        (void)error_set(error, s, "%s", strerror(errno));
+    }
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+    return s;
+}
+
+/* A directory that cannot be read may hold the file with the password. */
+static int is_fatal(const char *path, int code)
+{
+    (void)path;
+    return code != ENOENT && code != ENOTDIR;
+}
+
+static enum status expand(const char *pattern, struct buf *out, struct error *error)
+{
+    glob_t found = {0};
+    int result = glob(pattern, 0, is_fatal, &found);
+    for (size_t i = 0; result == 0 && i < found.gl_pathc; i++) {
+        buf_append(out, found.gl_pathv[i], strlen(found.gl_pathv[i]) + 1);
+    }
+    globfree(&found);
+    return result == 0 || result == GLOB_NOMATCH
+               ? STATUS_OK
+               : error_set(error, STATUS_IO, "a directory cannot be read");
+}
+
+static bool is_hash_of(const char *hash, const char *password)
+{
+    struct digest digest = password_digest(bytes_of_text(password));
+    char text[2 * DIGEST_BYTES + 1];
+    for (size_t i = 0; i < DIGEST_BYTES; i++) {
+        (void)snprintf(text + 2 * i, sizeof text - 2 * i, "%02x", digest.bytes[i]);
+    }
+    return strcmp(hash, text) == 0;
+}
+
+static bool has_address(const char *address)
+{
+    return uv_address_check(address, NULL) != STATUS_NOT_FOUND;
+}
+
+/* Links stay as they are, because Kubernetes replaces their targets. */
+static char *absolute(const char *path)
+{
+    char here[PATH_MAX];
+    bool is_joined = path[0] != '/' && getcwd(here, sizeof here) != NULL;
+    size_t size = sizeof here + strlen(path) + 1;
+    char *whole = mem_alloc(size);
+    (void)snprintf(whole,
+                   size,
+                   "%s%s%s",
+                   is_joined ? here : "",
+                   is_joined && here[1] != '\0' ? "/" : "",
+                   path);
+    return whole;
+}
+
+bool configuration_is_new(const struct configuration *c)
+{
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof path, "%s/" IDENTITY_FILE, c->options.node.data_dir);
+    return access(path, F_OK) != 0;
+}
+
+void configuration_drop_variables(void)
+{
+    char **kept = environ;
+    for (char **entry = environ; *entry != NULL; entry++) {
+        if (sources_is_variable(*entry)) {
+            usage_warn("%.*s is ignored; only `dougong server` reads it",
+                       (int)strcspn(*entry, "="),
+                       *entry);
+        } else {
+            *kept++ = *entry;
+        }
+    }
+    *kept = NULL;
+}
+
+/* ---- loading --------------------------------------------------------------------------------- */
+
+static void say(bool is_error, const char *text)
+{
+    if (is_error) {
+        usage_error("%s", text);
+    } else {
+        usage_warn("%s", text);
+    }
+}
+
+static enum env_level level_of(const char *name)
+{
+    if (strcmp(name, "notice") == 0) {
+        return ENV_LEVEL_INFO;
+    }
+    if (strcmp(name, "warning") == 0) {
+        return ENV_LEVEL_WARNING;
+    }
+    return strcmp(name, "nothing") == 0 ? ENV_LEVEL_ERROR : ENV_LEVEL_DEBUG;
+}
+
+static void take_maxmemory(struct configuration *c)
+{
+    static const char *const names[EVICT_FIELD_COUNT] = {
+        "maxmemory",
+        "maxmemory-policy",
+        "maxmemory-databases",
+        "history-time",
+        "history-size",
+        "history-value-bytes",
+    };
+    const struct options *o = &c->options;
+    enum evict_policy policy = EVICT_NOEVICTION;
+    bool is_known = evict_policy_parse(bytes_of_text(o->maxmemory_policy), &policy);
+    ensure(is_known);
+    const uint64_t values[EVICT_FIELD_COUNT] = {
+        o->maxmemory,
+        policy,
+        o->maxmemory_mask,
+        o->history_ms,
+        o->history_size,
+        o->history_value_bytes,
+    };
+    for (enum evict_field f = 0; f < EVICT_FIELD_COUNT; f++) {
+        enum source source = sources_source_of(c->sources, names[f]);
+        if (source != SOURCE_DEFAULT) {
+            evict_change_set(&c->maxmemory, f, values[f]);
+        }
+        c->is_maxmemory_flag =
+            c->is_maxmemory_flag || (source == SOURCE_FLAG && f < EVICT_FIELD_HISTORY_MS);
+    }
+}
+
+static enum status count_siblings(struct configuration *c, struct error *error)
+{
+    struct options *o = &c->options;
+    char last[PATH_MAX];
+    if (o->node_count == 0) {
+        o->node_count = cores_nodes(cores_usable());
+    }
+    uint32_t found = sibling_dir_count(o->node.data_dir);
+    c->siblings = MAX(o->node_count, found);
+    if (c->siblings == 1) {
+        return STATUS_OK;
+    }
+    sibling_dir(o->node.data_dir, c->siblings - 1, last);
+    if (strlen(last) >= NODE_PATH_BYTES) {
+        return error_set(error, STATUS_INVALID, "the path of the data directory is too long");
+    }
+    if (found > o->node_count) {
+        usage_warn("--nodes is %u, so the further nodes in %s are to be drained and removed",
+                   (unsigned)o->node_count,
+                   o->node.data_dir);
+    }
+    return options_check_siblings(o, c->siblings, error);
+}
+
+static void divide_memory(struct configuration *c)
+{
+    struct options *o = &c->options;
+    uint64_t all = memory_of_machine();
+    if (o->node.memory_limit == 0) {
+        o->node.memory_limit = memory_of_container();
+    } else if (all == 0 || o->node.memory_limit < all) {
+        all = o->node.memory_limit;
+    }
+    if (o->node.buffer_memory == 0) {
+        o->node.buffer_memory = all / SHARE_BUFFERS;
+    }
+    uint64_t clients = memory_shared_bytes(o->node.memory_limit) / SHARE_CLIENTS;
+    if (clients > 0 && sources_source_of(c->sources, "maxclients") == SOURCE_DEFAULT) {
+        o->node.max_clients = (uint32_t)MIN(o->node.max_clients, clients);
+    }
+    o->node.cache_memory = o->node.cache_memory > 0
+                               ? memory_of_wanted_cache(o->node.cache_memory)
+                               : o->node_count * memory_of_cache(all / o->node_count);
+}
+
+bool configuration_load(struct configuration *c, int arg_count, char **args)
+{
+    *c = (struct configuration){.settings = SETTINGS_DEFAULT};
+    const struct sources_host host = {
+        .variables = environ,
+        .read = read_file,
+        .expand = expand,
+        .is_hash_of = is_hash_of,
+        .has_address = has_address,
+        .preset = setting_preset,
+        .setting_name = setting_name_at,
+        .settings = &c->settings,
+    };
+    struct options *o = &c->options;
+    c->sources = sources_read(&host, arg_count, args, o);
+    password_hide(arg_count, args);
+    if (strcmp(o->log_format, "json") == 0) {
+        uv_log_use_json();
+    }
+    sources_each_note(c->sources, say);
+    if (sources_have_failed(c->sources)) {
+        return false;
+    }
+    struct error error;
+    enum status s = configuration_is_new(c) ? options_check_founder(o, &error) : STATUS_OK;
+    s = s == STATUS_OK ? count_siblings(c, &error) : s;
+    if (s == STATUS_OK && o->requirepass_file != NULL) {
+        s = password_read("--requirepass-file", o->requirepass_file, o->requirepass, &error);
+    }
+    if (s == STATUS_OK && o->sentinel_requirepass_file != NULL) {
+        s = password_read("--sentinel-requirepass-file",
+                          o->sentinel_requirepass_file,
+                          o->sentinel_requirepass,
+                          &error);
+    }
+    if (s != STATUS_OK) {
+        sources_locate(c->sources, &error);
+        say(true, error.text);
+        return false;
+    }
+    usage_note_repeated(o->repeated);
+    usage_note_small_sizes(&o->small_sizes);
+    divide_memory(c);
+    if (o->io_threads == 0) {
+        o->io_threads = o->node_count * cores_io_threads(cores_usable() / o->node_count);
+    }
+    c->file = o->config != NULL ? absolute(o->config) : NULL;
+    c->log_level = level_of(o->node.log_level);
+    take_maxmemory(c);
+    return true;
+}
+
+/* Where a node or its sibling is encrypted already, opening that proves the key (SEAL-6). */
+static bool is_key_new(const struct configuration *c)
+{
+    struct uv_env *env = uv_env_create();
+    bool is_new = true;
+    for (uint32_t i = 0; i < c->siblings && is_new; i++) {
+        char dir[PATH_MAX];
+        struct identity identity = {0};
+        struct error ignored;
+        sibling_dir(c->options.node.data_dir, i, dir);
+        is_new =
+            strlen(dir) >= NODE_PATH_BYTES ||
+            identity_load(uv_env_port(env), dir, LEVEL_NEWEST, &identity, &ignored) != STATUS_OK ||
+            !identity.data_key.is_set;
+        identity_deinit(&identity);
+    }
+    uv_env_destroy(env);
+    return is_new;
+}
+
+/* A service is not restarted after EXIT_USAGE, but a store of keys may be away only for a while. */
+int configuration_fetch_key(struct configuration *c)
+{
+    struct error error;
+    enum status s = key_file_fetch(&c->data_key, "data-key", &c->options.data_key, &error);
+    if (s == STATUS_OK && c->data_key.secret.size > 0 && is_key_new(c)) {
+        s = key_file_prove(&c->data_key, "data-key", &c->options.data_key, &error);
+    }
+    if (s == STATUS_OK) {
+        return EXIT_SUCCESS;
+    }
+    sources_locate(c->sources, &error);
+    say(true, error.text);
+    return s == STATUS_INVALID ? EXIT_USAGE : EXIT_FAILURE;
+}
+
+void configuration_deinit(struct configuration *c)
+{
+    sources_destroy(c->sources);
+    mem_free(c->file);
+}
+
+/* ---- --check --------------------------------------------------------------------------------- */
+
+static enum status check_directory(const char *dir, struct error *error)
+{
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof path, "%s/", dir);
+    if (access(path, R_OK | W_OK | X_OK) == 0) {
+        return STATUS_OK;
+    }
+    bool is_missing = errno == ENOENT;
+    if (is_missing && access(dirname(path), R_OK | W_OK | X_OK) == 0) {
+        return STATUS_OK;
+    }
+    return error_set(error,
+                     STATUS_IO,
+                     "--data %s: cannot %s the directory: %s",
+                     dir,
+                     is_missing ? "create" : "use",
+                     strerror(errno));
+}
+
+/* Another machine's address gets a warning, so that a file can be checked before it goes there. */
+static enum status check_address(const char *option,
+                                 const char *address,
+                                 bool is_needed,
+                                 struct error *error)
+{
+    enum status s = address != NULL ? uv_address_check(address, error) : STATUS_OK;
+    if (s == STATUS_INVALID && is_needed) {
+        return error_wrap(error, s, "%s %s", option, address);
+    }
+    if (s != STATUS_OK) {
+        usage_warn("%s %s: %s", option, address, error->text);
+    }
+    return STATUS_OK;
+}
+
+static enum status check_list(const char *option,
+                              const struct address_list *list,
+                              struct error *error)
+{
+    enum status s = STATUS_OK;
+    for (uint32_t i = 0; i < list->count && s == STATUS_OK; i++) {
+        s = check_address(option, list->text[i], true, error);
+    }
+    return s;
+}
+
+static enum status check_addresses(const struct options *o, struct error *error)
+{
+    enum status s =
+        o->listen_peers.count > 0
+            ? check_list("--listen-peers", &o->listen_peers, error)
+            : check_address("--peer", o->peer, o->node.cluster != NULL || o->join.count > 0, error);
+    s = s == STATUS_OK ? check_list("--listen", &o->listen, error) : s;
+    s = s == STATUS_OK ? check_list("--listen-cluster-clients", &o->listen_cluster, error) : s;
+    s = s == STATUS_OK ? check_list("--listen-cluster-clients-tls", &o->listen_cluster_tls, error)
+                       : s;
+    s = s == STATUS_OK ? check_list("--listen-zookeeper", &o->listen_zookeeper, error) : s;
+    s = s == STATUS_OK ? check_list("--listen-zookeeper-tls", &o->listen_zookeeper_tls, error) : s;
+    s = s == STATUS_OK ? check_list("--listen-sentinel", &o->listen_sentinel, error) : s;
+    s = s == STATUS_OK ? check_list("--listen-sentinel-tls", &o->listen_sentinel_tls, error) : s;
+    return s == STATUS_OK ? check_address("--http", o->http, true, error) : s;
+}
+
+enum status configuration_check(const struct configuration *c,
+                                struct node *node,
+                                struct error *error)
+{
+    const struct options *o = &c->options;
+    enum status s = check_directory(o->node.data_dir, error);
+    s = s == STATUS_OK ? check_addresses(o, error) : s;
+    s = s == STATUS_OK ? node_verify(node, error) : s;
+    if (s != STATUS_OK) {
+        return s;
+    }
+    struct buf text = buf_empty(BUF_UNBOUNDED);
+    sources_describe(c->sources, &text);
+    if (!descriptor_write(STDOUT_FILENO, DESCRIPTOR_NEXT, buf_bytes(&text))) {
+        s = error_set(error, STATUS_IO, "the standard output: %s", strerror(errno));
+    }
+    buf_deinit(&text);
+    return s;
+}

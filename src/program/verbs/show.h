@@ -1,0 +1,30 @@
+/*
+ * Formats a node's reply as a table. `reply` must be one complete RESP3 reply. The
+ * formatter returns MALFORMED if it is not, or if its shape cannot be shown. `out` may then hold
+ * partial output.
+ */
+#ifndef VERBS_SHOW_H
+#define VERBS_SHOW_H
+
+#include "base/bytes.h"
+#include "base/protocol/resp_json.h"
+#include "base/protocol/resp_reply.h"
+#include "base/status.h"
+
+/*
+ * Appends a table. An array of maps gives a header of field names and one line per map. A single
+ * map gives one line per field. Values must be scalars or arrays of scalars. Null and "" are shown
+ * as "-", and control characters and invalid UTF-8 as \xXX.
+ */
+MUST_CHECK enum status show_table(struct bytes reply, struct buf *out);
+
+/*
+ * Finds a scalar field in a map reply. Returns NOT_FOUND if there is none or the reply is not a
+ * map.
+ */
+MUST_CHECK enum status show_field(struct bytes reply, const char *name, struct resp_value *out);
+/* These return -1 or no bytes for a field that is null or missing. */
+int64_t show_number(struct bytes row, const char *name);
+struct bytes show_text(struct bytes row, const char *name);
+
+#endif

@@ -1,0 +1,111 @@
+/* `dougong split [GROUP]` asks the cluster for a split, and waits for its end. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "planning/placement/map.h"
+#include "program/verbs/query.h"
+#include "program/verbs/show.h"
+#include "program/verbs/usage.h"
+#include "program/verbs/verbs.h"
+
+#define LOOK_US (50u * 1000u)
+/* A group gets so long to come to rest, and a planned split so long to end. */
+#define PATIENCE_MS 60000u
+
+struct plan {
+    int64_t parent;
+    int64_t child;
+    int64_t border;
+    int64_t epoch;
+};
+
+/* An order that is given twice splits twice, so only one that was refused is repeated. */
+static enum status give(struct asker *a, const char *group, struct plan *out)
+{
+    struct question probe = {.words = {"DOUGONG", "STATUS"}, .timeout_ms = ASK_TIMEOUT_MS};
+    struct question order = {.words = {"DOUGONG", "SPLIT", group}, .timeout_ms = PATIENCE_MS};
+    uint64_t end_ms = ask_now_ms() + PATIENCE_MS;
+    enum status s = query_ask_any(a, &probe);
+    if (s != STATUS_OK) {
+        return s;
+    }
+    s = query_ask(a, ask_current(a), &order);
+    while (client_error_of(&a->head) == CLIENT_TRY_AGAIN && ask_now_ms() < end_ms) {
+        (void)usleep(LOOK_US);
+        s = query_ask(a, ask_current(a), &order);
+    }
+    if (s != STATUS_OK) {
+        return s;
+    }
+    struct bytes reply = buf_bytes(&a->reply);
+    *out = (struct plan){
+        .parent = show_number(reply, "group"),
+        .child = show_number(reply, "new_group"),
+        .border = show_number(reply, "slot"),
+        .epoch = show_number(reply, "map_epoch"),
+    };
+    return out->child > 0 && out->epoch > 0 ? STATUS_OK : ask_refuse_reply(a, ask_current(a));
+}
+
+/* Returns INCOMPLETE until the plan has ended. The next plan may reuse the child's number. */
+static enum status judge(const struct map *map, const struct plan *p, struct error *error)
+{
+    bool stands = p->child <= map->group_count && map->groups[p->child].epoch == p->epoch;
+    if (stands && p->child < map->group_count) {
+        return STATUS_OK;
+    }
+    if (stands || map->epoch < p->epoch) {
+        return error_set(error,
+                         STATUS_INCOMPLETE,
+                         "the split is planned, but has not ended yet; see `dougong status`");
+    }
+    return error_set(error,
+                     STATUS_BUSY,
+                     "the split was called off, because group %" PRId64
+                     " or one of its nodes was not ready in time, or it has too many named locks;"
+                     " nothing has changed",
+                     p->parent);
+}
+
+static enum status watch(struct asker *a, const struct plan *p)
+{
+    uint64_t end_ms = ask_now_ms() + PATIENCE_MS;
+    enum status s = STATUS_INCOMPLETE;
+    while (s == STATUS_INCOMPLETE && ask_now_ms() < end_ms) {
+        struct map *map = NULL;
+        (void)usleep(LOOK_US);
+        s = query_map(a, &map);
+        if (s != STATUS_OK) {
+            return error_wrap(&a->error, s, "the order stands, but cannot be watched");
+        }
+        s = judge(map, p, &a->error);
+        map_destroy(map);
+    }
+    return s;
+}
+
+int split_run(struct command_line *line)
+{
+    struct options_split options;
+    struct asker a = {0};
+    struct plan p = {0};
+    if (options_parse_split(line, &options) != STATUS_OK ||
+        asker_init(&a, &options.access, line) != STATUS_OK) {
+        return usage_refuse(&line->error);
+    }
+    usage_note_repeated(line->repeated);
+    enum status s = give(&a, options.group, &p);
+    if (s == STATUS_OK && !options.is_detached) {
+        s = watch(&a, &p);
+    }
+    if (s == STATUS_OK) {
+        (void)printf("group %" PRId64 " %s its slots from %" PRId64 " on to group %" PRId64 "\n",
+                     p.parent,
+                     options.is_detached ? "is giving" : "has given",
+                     p.border,
+                     p.child);
+    }
+    asker_deinit(&a);
+    return usage_exit_status(s, &a.error);
+}

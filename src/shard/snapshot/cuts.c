@@ -1,0 +1,478 @@
+#include "shard/snapshot/cuts.h"
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "base/metrics/recent_events.h"
+#include "base/units.h"
+#include "base/yield.h"
+#include "shard/snapshot/flow.h"
+#include "shard/snapshot/snapshots.h"
+
+/* The vote of an attempt that was given up may come behind that of the one that has committed. */
+#define ATTEMPTS_KEPT 2u
+/* Reads may be this far ahead of the rate, so that quick ones make up for slow ones. */
+#define BURST_US (40u * MS_US)
+/* A cut follows its announcement within this time, as does the note of success its end. */
+#define LOGGING_MS 20000u
+#define LOGGING_TRIPS 100u
+
+struct cut {
+    struct list link; /* in backup.cuts, the newest first */
+    struct cut_name name;
+    struct frozen_group group;
+};
+
+/* A place is free while its id is 0, and then has no cuts. */
+struct backup {
+    uint64_t id;
+    uint64_t heard_us;
+    struct list cuts;
+    bool awaits_cut;
+};
+
+struct cut_read {
+    struct list link; /* in cuts.reads */
+    struct cuts *cuts;
+    struct cut_asker asker;
+    struct frozen_group group;
+    struct store_visit pass;
+    struct record_chunk chunk; /* It has records only while some of its pieces are still due. */
+    struct buf reply;
+    struct cut_request request; /* borrows from `encoded` */
+    struct buf encoded;
+    uint64_t first_id;
+    uint64_t sent_bytes;
+    uint64_t acknowledged_bytes; /* at most sent_bytes, or CUTS_CANCEL */
+};
+
+struct cuts {
+    struct env *env;
+    struct store *store;
+    struct backup backups[CUTS_BACKUPS_MAX];
+    struct list reads;      /* The first whose window has room runs next. */
+    struct env_timer timer; /* causes the turn in which the next read is due */
+    uint64_t rate;
+    uint64_t due_us;
+    uint64_t logs_until_us;
+    uint32_t read_count;
+    struct cut_read *running;
+    bool is_disk_full;
+    bool is_stopped;
+};
+
+#define backups_each(b, c)                                                                         \
+    for (struct backup *b = (c)->backups; b < (c)->backups + CUTS_BACKUPS_MAX; b++)
+
+/* ---- backups and their frozen groups --------------------------------------------------------- */
+
+static struct backup *find_backup(struct cuts *c, uint64_t id)
+{
+    backups_each(b, c) {
+        if (b->id == id && id != 0) {
+            return b;
+        }
+    }
+    return NULL;
+}
+
+static struct cut *find_cut(struct cuts *c, const struct cut_name *name)
+{
+    struct backup *b = find_backup(c, name->backup);
+    if (b == NULL) {
+        return NULL;
+    }
+    list_each(link, &b->cuts) {
+        struct cut *cut = container_of(link, struct cut, link);
+        if (cut->name.group == name->group && cut->name.index == name->index &&
+            cut->name.command == name->command) {
+            return cut;
+        }
+    }
+    return NULL;
+}
+
+static void cut_destroy(struct cut *cut)
+{
+    store_snapshot_close(cut->group.store, cut->group.snapshot);
+    list_remove(&cut->link);
+    mem_free(cut);
+}
+
+static void forget(struct backup *b)
+{
+    list_drain(link, &b->cuts) {
+        cut_destroy(container_of(link, struct cut, link));
+    }
+    b->id = 0;
+}
+
+static void give_up(struct cuts *c, struct backup *b, const char *reason)
+{
+    if (!list_is_empty(&b->cuts)) {
+        env_log(c->env, ENV_LEVEL_WARNING, RECENT_EVENTS_BACKUP_ABANDONED "%s", reason);
+    }
+    forget(b);
+}
+
+static bool is_silent(const struct cuts *c, const struct backup *b, uint64_t duration_ms)
+{
+    return env_now_us(c->env) - b->heard_us >= duration_ms * MS_US;
+}
+
+static struct backup *make_place(struct cuts *c)
+{
+    struct backup *oldest = c->backups;
+    backups_each(b, c) {
+        if (b->id == 0) {
+            return b;
+        }
+        oldest = b->heard_us < oldest->heard_us ? b : oldest;
+    }
+    if (!is_silent(c, oldest, env_patience_ms(c->env, CUTS_IDLE_MS, CUTS_IDLE_TRIPS))) {
+        return NULL;
+    }
+    give_up(c, oldest, "newer ones need its place");
+    return oldest;
+}
+
+/* A write-back only makes freezing quicker, which is not worth the last space of a disk. */
+static bool should_write_back(const struct cuts *c, uint32_t rows_max)
+{
+    return !c->is_disk_full && store_unwritten_rows(c->store) > rows_max;
+}
+
+static void expect_entries(struct cuts *c)
+{
+    c->logs_until_us =
+        env_now_us(c->env) + env_patience_ms(c->env, LOGGING_MS, LOGGING_TRIPS) * MS_US;
+}
+
+enum status cuts_expect(struct cuts *c, uint64_t backup)
+{
+    struct backup *b = find_backup(c, backup);
+    b = b != NULL || c->is_stopped ? b : make_place(c);
+    if (b == NULL) {
+        return STATUS_TOO_LARGE;
+    }
+    b->id = backup;
+    b->heard_us = env_now_us(c->env);
+    b->awaits_cut = true;
+    expect_entries(c);
+    return should_write_back(c, 2 * CUTS_BUFFERED_ROWS) ? STATUS_BUSY : STATUS_OK;
+}
+
+void cuts_freeze(struct cuts *c,
+                 const struct cut_name *name,
+                 struct keyspace home,
+                 const struct database *databases,
+                 const struct history *history)
+{
+    struct backup *b = find_backup(c, name->backup);
+    unsigned attempts = 0;
+    if (b == NULL || find_cut(c, name) != NULL) {
+        return;
+    }
+    list_each(link, &b->cuts) {
+        struct cut *older = container_of(link, struct cut, link);
+        if (older->name.group == name->group && ++attempts == ATTEMPTS_KEPT) {
+            cut_destroy(older);
+            break;
+        }
+    }
+    struct cut *cut = mem_alloc_zero(sizeof *cut);
+    cut->name = *name;
+    cut->group = frozen_group_open(c->store, home, databases);
+    frozen_group_add_history(&cut->group, history);
+    list_insert_before(b->cuts.next, &cut->link);
+}
+
+bool cuts_keep(struct cuts *c, const struct cut_name *name)
+{
+    struct backup *b = find_backup(c, name->backup);
+    if (b != NULL) {
+        b->heard_us = env_now_us(c->env);
+        b->awaits_cut = false;
+    }
+    return find_cut(c, name) != NULL;
+}
+
+void cuts_end(struct cuts *c, uint64_t backup)
+{
+    struct backup *b = find_backup(c, backup);
+    if (b != NULL) {
+        forget(b);
+    }
+    expect_entries(c);
+}
+
+bool cuts_need_log(const struct cuts *c)
+{
+    return env_now_us(c->env) < c->logs_until_us;
+}
+
+uint32_t cuts_count_frozen(const struct cuts *c)
+{
+    uint32_t count = 0;
+    for (unsigned i = 0; i < CUTS_BACKUPS_MAX; i++) {
+        list_each(link, &c->backups[i].cuts) {
+            count++;
+        }
+    }
+    return count;
+}
+
+/* ---- reads ----------------------------------------------------------------------------------- */
+
+/* A chunk is read once for all its pieces, or a large element would cost the square of its size. */
+static enum status read_piece(struct store_visit *pass)
+{
+    struct cut_read *r = container_of(pass, struct cut_read, pass);
+    uint32_t piece_bytes = r->request.bytes * CUT_PIECE_CHUNKS;
+    /* A delta that yields to writers makes the next one larger, until the history is too short. */
+    if (r->request.subject != CUT_DATABASE) {
+        yield_begin(YIELD_NEVER);
+    }
+    if (r->chunk.records.size == 0) {
+        enum status status = frozen_group_read(&r->group, &r->request, &r->chunk);
+        if (status != STATUS_OK) {
+            return status;
+        }
+    }
+    struct cut_reply reply = r->chunk.reply;
+    struct decoder left = decoder_of(buf_bytes(&r->chunk.records));
+    (void)decode_bytes(&left, r->request.at.offset);
+    if (left.rest.size > piece_bytes) {
+        left.rest.size = piece_bytes;
+        reply.next = r->request.at;
+        reply.next.offset += piece_bytes;
+    }
+    cut_reply_append(&r->reply, &reply);
+    buf_append_bytes(&r->reply, left.rest);
+    if (reply.next.offset == 0) {
+        buf_clear(&r->chunk.records, 0);
+    }
+    return STATUS_OK;
+}
+
+static void read_destroy(struct cut_read *r)
+{
+    r->cuts->read_count--;
+    list_remove(&r->link);
+    record_chunk_deinit(&r->chunk);
+    buf_deinit(&r->reply);
+    buf_deinit(&r->encoded);
+    mem_free(r);
+}
+
+/* Moves the read behind its reply. Returns false if no further one is due. */
+static bool read_on(struct cut_read *r)
+{
+    struct decoder d = decoder_of(buf_bytes(&r->reply));
+    struct cut_reply reply = cut_reply_decode(&d);
+    if (r->asker.link_window_bytes == NULL || d.has_failed || cut_reply_is_last(&reply)) {
+        return false;
+    }
+    r->request.at = reply.next;
+    struct buf old = r->encoded; /* The request's selection borrows from it. */
+    r->encoded = buf_empty(old.size_max);
+    cut_request_append(&r->encoded, &r->request);
+    buf_deinit(&old);
+    bool is_good = cut_request_read(buf_bytes(&r->encoded), &r->request);
+    ensure(is_good);
+    r->asker.correlation_id++;
+    buf_clear(&r->reply, 0);
+    return true;
+}
+
+/* Backups take turns. The reads of one keep their order, in which its tool needs them. */
+static void let_others_pass(struct cuts *c, uint64_t backup)
+{
+    struct list *link = c->reads.next;
+    for (uint32_t left = c->read_count; left > 0; left--) {
+        struct cut_read *r = container_of(link, struct cut_read, link);
+        link = link->next;
+        if (r->request.name.backup == backup) {
+            list_remove(&r->link);
+            list_append(&c->reads, &r->link);
+        }
+    }
+}
+
+static void on_read(struct store_visit *pass)
+{
+    struct cut_read *r = container_of(pass, struct cut_read, pass);
+    struct cuts *c = r->cuts;
+    struct backup *b = find_backup(c, r->request.name.backup);
+    if (pass->status != STATUS_OK && b != NULL) {
+        give_up(c, b, "its rows are damaged; stop it and run `dougong rebuild`");
+    }
+    c->due_us += r->reply.size * SECOND_US / c->rate;
+    r->sent_bytes += r->reply.size;
+    if (!c->is_stopped && r->acknowledged_bytes != CUTS_CANCEL) {
+        r->asker.answer(&r->asker, buf_bytes(&r->reply));
+    }
+    c->running = NULL;
+    let_others_pass(c, r->request.name.backup);
+    if (!read_on(r)) {
+        read_destroy(r);
+    }
+}
+
+/* Returns the state that is to be read, or NULL if the read must end. */
+static const struct cut *cut_of(const struct cut_read *r)
+{
+    return r->acknowledged_bytes != CUTS_CANCEL ? find_cut(r->cuts, &r->request.name) : NULL;
+}
+
+static bool awaits_asker(const struct cut_read *r)
+{
+    return r->asker.link_window_bytes != NULL && r->sent_bytes > r->acknowledged_bytes &&
+           r->sent_bytes - r->acknowledged_bytes >=
+               copy_window_bytes(r->asker.link_window_bytes(&r->asker), r->request.bytes);
+}
+
+static struct cut_read *next_read(const struct cuts *c)
+{
+    list_each(link, &c->reads) {
+        struct cut_read *r = container_of(link, struct cut_read, link);
+        if (!awaits_asker(r) || find_backup(r->cuts, r->request.name.backup) == NULL) {
+            return r;
+        }
+    }
+    return NULL;
+}
+
+static void start_reads(struct cuts *c)
+{
+    for (struct cut_read *r; c->running == NULL && (r = next_read(c)) != NULL;) {
+        const struct cut *cut = cut_of(r);
+        uint64_t now_us = env_now_us(c->env);
+        if (cut != NULL && now_us + BURST_US + MS_US <= c->due_us) {
+            env_timer_start_if_idle(c->env, &c->timer, (c->due_us - now_us - BURST_US) / MS_US);
+            return;
+        }
+        c->running = r;
+        if (cut == NULL) {
+            on_read(&r->pass);
+        } else {
+            c->due_us = MAX(c->due_us, now_us);
+            r->group = cut->group;
+            r->pass.snapshot = cut->group.snapshot;
+            store_visit_start(c->store, &r->pass);
+        }
+    }
+}
+
+/* A gateway that has died cancels nothing, so its reads give way to new ones. */
+static bool make_room(struct cuts *c)
+{
+    list_each_safe(link, &c->reads) {
+        struct cut_read *r = container_of(link, struct cut_read, link);
+        if (c->read_count == CUTS_READS_MAX && r != c->running && awaits_asker(r)) {
+            read_destroy(r);
+        }
+    }
+    return c->read_count < CUTS_READS_MAX;
+}
+
+/* Askers also call after cuts_flush, and the next turn might otherwise be far. */
+static void ask_for_turn(struct cuts *c)
+{
+    if (c->running == NULL && !c->is_stopped) {
+        env_timer_start_if_idle(c->env, &c->timer, 0);
+    }
+}
+
+bool cuts_read(struct cuts *c, struct bytes request, const struct cut_asker *asker)
+{
+    struct cut_read *r = mem_alloc_zero(sizeof *r);
+    buf_init(&r->encoded, BUF_UNBOUNDED);
+    buf_append_bytes(&r->encoded, request);
+    if (!cut_request_read(buf_bytes(&r->encoded), &r->request) ||
+        find_cut(c, &r->request.name) == NULL || !make_room(c)) {
+        buf_deinit(&r->encoded);
+        mem_free(r);
+        return false;
+    }
+    r->cuts = c;
+    r->asker = *asker;
+    r->first_id = asker->correlation_id;
+    r->pass = (struct store_visit){.run = read_piece, .done = on_read};
+    record_chunk_init(&r->chunk);
+    buf_init(&r->reply, BUF_UNBOUNDED);
+    list_append(&c->reads, &r->link);
+    c->read_count++;
+    ask_for_turn(c);
+    return true;
+}
+
+void cuts_acknowledge(struct cuts *c, uint32_t node, uint64_t correlation_id, uint64_t bytes)
+{
+    list_each(link, &c->reads) {
+        struct cut_read *r = container_of(link, struct cut_read, link);
+        if (r->asker.node == node && r->first_id == correlation_id &&
+            (bytes <= r->sent_bytes || bytes == CUTS_CANCEL)) {
+            r->acknowledged_bytes = MAX(r->acknowledged_bytes, bytes);
+            ask_for_turn(c);
+        }
+    }
+}
+
+/* ---- lifecycle ------------------------------------------------------------------------------- */
+
+struct cuts *cuts_create(struct env *env, struct store *store, uint64_t rate)
+{
+    struct cuts *c = mem_alloc_zero(sizeof *c);
+    c->env = env;
+    c->store = store;
+    c->rate = rate > 0 ? rate : SNAPSHOT_RATE_DEFAULT;
+    c->timer.cb = env_timer_do_nothing;
+    list_init(&c->reads);
+    backups_each(b, c) {
+        list_init(&b->cuts);
+    }
+    return c;
+}
+
+void cuts_flush(struct cuts *c, bool is_disk_full)
+{
+    backups_each(b, c) {
+        if (b->id == 0) {
+            continue;
+        }
+        if (is_disk_full && !c->is_disk_full) {
+            give_up(c, b, "the disk is nearly full");
+        } else if (is_silent(c, b, CUTS_SILENCE_MS)) {
+            give_up(c, b, "nobody has read it for a minute");
+        } else if (b->awaits_cut && should_write_back(c, CUTS_BUFFERED_ROWS) &&
+                   c->store->writing_back.count == 0) {
+            /* Asking earlier would make the store retire the last one in long turns. */
+            store_write_back_soon(c->store);
+        }
+    }
+    c->is_disk_full = is_disk_full;
+    start_reads(c);
+}
+
+void cuts_stop(struct cuts *c)
+{
+    c->is_stopped = true;
+    env_timer_stop(c->env, &c->timer);
+    backups_each(b, c) {
+        forget(b);
+    }
+}
+
+void cuts_destroy(struct cuts *c)
+{
+    if (c == NULL) {
+        return;
+    }
+    backups_each(b, c) {
+        forget(b);
+    }
+    list_drain(link, &c->reads) {
+        read_destroy(container_of(link, struct cut_read, link));
+    }
+    mem_free(c);
+}

@@ -1,0 +1,99 @@
+/* This is shared by the files of the disk engine, which alone call RocksDB. */
+#ifndef STORE_ENGINE_ROCKS_INTERNAL_H
+#define STORE_ENGINE_ROCKS_INTERNAL_H
+
+#include <rocksdb/c.h>
+
+#include "security/cipher/cipher.h"
+#include "storage/store/engine.h"
+#include "storage/store/engine_rocks_encryption.h"
+
+#define FAILURE_BYTES 512u
+
+struct range_reader;
+
+/* These are the options that follow the size of the store, and their bounds. */
+struct rocks_growth {
+    uint64_t cache_bytes; /* of the block cache, without what it has borrowed */
+    uint64_t spare_bytes;
+    uint64_t cold_bytes;
+    uint64_t flushed_bytes;
+    uint64_t table_bytes;
+    uint64_t table_bytes_max;
+    bool is_cold;
+};
+
+struct engine_rocks {
+    struct store_engine base;
+    rocksdb_t *db;
+    rocksdb_options_t *options;
+    struct cipher_key data_key;
+    rocksdb_cache_t *cache;
+    _Atomic bool exceeds_cache;         /* The tables are larger than that. */
+    rocksdb_readoptions_t *read_memory; /* for the loop */
+    rocksdb_readoptions_t *read_all;    /* for workers */
+    rocksdb_readoptions_t *read_once;   /* for workers, past the block cache */
+    rocksdb_writeoptions_t *write;
+    rocksdb_flushoptions_t *flush;
+    unsigned misses;  /* Loop: this rises with reads that need I/O, and falls with the others. */
+    unsigned skipped; /* Loop: reads that were not tried */
+    _Atomic int failure_state;
+    char failure[FAILURE_BYTES]; /* the first final failure; constant after FAILURE_SET */
+    /* These are the latest ranges given to rocks_compact. A thread takes them out to use them. */
+    _Atomic(struct blob *) drops;
+    /* Likewise, these are the readers that the latest scans of each series have left. */
+    _Atomic(struct range_reader *) kept[STORE_SERIES_MAX];
+    /* A sync since resume_compactions last lifted an error may have brought deletions. */
+    _Atomic bool may_resume;
+    _Atomic bool is_steered; /* The one thread that has set this owns the fields below. */
+    bool is_paused;          /* RocksDB starts no compactions of its own. */
+    uint64_t errors_seen;    /* RocksDB's count of background errors at the last lift_error */
+    struct rocks_growth growth;
+};
+
+static inline struct engine_rocks *rocks_of(struct store_engine *e)
+{
+    return (struct engine_rocks *)(void *)e;
+}
+
+static inline const char *chars(struct bytes b)
+{
+    return (const char *)b.data;
+}
+
+/* Maps RocksDB's error text (NULL: OK) to a status and frees it. Saves the first final failure. */
+enum status rocks_settle(struct engine_rocks *e, char *failure);
+uint64_t rocks_property(struct store_engine *base, const char *name);
+
+static inline uint64_t rocks_errors(struct engine_rocks *e)
+{
+    return rocks_property(&e->base, "rocksdb.background-errors");
+}
+
+static inline bool rocks_is_flushing(struct engine_rocks *e)
+{
+    return rocks_property(&e->base, "rocksdb.num-immutable-mem-table") > 0;
+}
+
+/* Creates e->options and e->cache. */
+void rocks_options_init(struct engine_rocks *e, const struct store_rocks_options *from);
+/* The option takes effect even if RocksDB fails to note it in its files, which we never read. */
+void rocks_set_option(struct engine_rocks *e, const char *name, const char *value);
+/* Fits the options to the size of the store. It may block. */
+void rocks_adapt(struct engine_rocks *e);
+
+/* Call this when a write or sync got NO_SPACE. It pauses compactions until rocks_compact. */
+void rocks_make_way(struct engine_rocks *e);
+
+/* This changes e->options, so call it before the database is opened. */
+void rocks_compact_init(struct engine_rocks *e);
+/* Call this once it is open, before any write. Returns RocksDB's error text, or NULL. */
+MUST_CHECK char *rocks_compact_start(struct engine_rocks *e);
+/* Call this after the database is closed, when no compaction runs any more. */
+void rocks_compact_deinit(struct engine_rocks *e);
+bool rocks_compact(struct store_engine *base, struct bytes drops);
+
+/* Adds the options by which writes, flushes and compactions yield to clients. */
+void rocks_yield_init(struct engine_rocks *e);
+
+#endif

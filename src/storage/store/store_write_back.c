@@ -1,0 +1,288 @@
+/* This file writes the write buffer back to the engine and makes the result durable. */
+#include "base/assert.h"
+#include "storage/store/store_internal.h"
+
+/* Each turn moves this many rows from `writing_back` to the cache, in well under a millisecond. */
+#define RETIRE_ROWS 512u
+/* A turn moves this many rows instead when the next write-back is urgent. */
+#define RETIRE_ROWS_HURRIED 4096u
+/* In each turn, the row cache gives the engine at most this much of what that has borrowed. */
+#define SHRINK_BYTES (128u * KIB)
+/* Rows in the write buffer serve reads too, and may take this part of the cache's memory. */
+#define WRITE_BUFFER_PART 4u
+/* An operation that failed on a full disk is retried after this delay. */
+#define RETRY_US (200u * 1000u)
+
+static struct store_batch batch_of(struct store *s)
+{
+    return (struct store_batch){.rows = &s->writing_back,
+                                .drops = buf_bytes(&s->writing_back_drops)};
+}
+
+/* ---- one write-back -------------------------------------------------------------------------- */
+
+static bool is_beyond(const struct store *s, uint64_t times)
+{
+    return store_rows_of(&s->active) >= times * s->options.write_back_rows ||
+           (s->options.write_back_bytes > 0 &&
+            s->active.bytes >= times * s->options.write_back_bytes);
+}
+
+/* Freezes `active` as `writing_back`, and continues with an empty `active`. */
+static void start_write_back(struct store *s, bool is_sync)
+{
+    ensure(!s->is_writing_back);
+    ensure(s->writing_back.count == 0);
+    ensure(s->writing_back_drops.size == 0);
+    if (s->options.write_back_starts != NULL) {
+        s->options.write_back_starts(s->options.owner, is_sync);
+    }
+    reached("store: write buffer written back");
+    s->is_write_back_wanted = false;
+    struct omap emptied = s->writing_back; /* Its hash table is reused. */
+    s->writing_back = s->active;
+    s->active = emptied;
+    s->writing_back_largest = s->active_largest;
+    s->active_largest = 0;
+    s->writing_back_parts = s->active_parts;
+    s->active_parts = 0;
+    struct buf empty = s->writing_back_drops;
+    s->writing_back_drops = s->drops;
+    s->drops = empty;
+    s->stats.written_back_rows += s->writing_back.count;
+}
+
+static void write_back_run(struct env_work *w)
+{
+    struct store *s = container_of(w, struct store, write_back_work);
+    struct store_batch batch = batch_of(s);
+    s->write_back_status = s->engine->ops->write(s->engine, &batch);
+}
+
+static void submit_write_back(struct store *s)
+{
+    s->is_write_back_waiting =
+        s->options.holds_write_back != NULL && s->options.holds_write_back(s->options.owner);
+    if (!s->is_write_back_waiting) {
+        env_work_submit(s->env, &s->write_back_work);
+    }
+}
+
+/* The engine has the batch. `writing_back` keeps serving reads until its rows are retired. */
+static void write_back_ends(struct store *s)
+{
+    struct store_batch batch = batch_of(s);
+    store_fetches_written_back(s);
+    if (s->engine->ops->written != NULL) {
+        s->engine->ops->written(s->engine, &batch);
+    }
+    s->stats.write_backs++;
+    if (s->options.written_back != NULL) {
+        s->options.written_back(s->options.owner);
+    }
+}
+
+static void write_back_done(struct env_work *w)
+{
+    struct store *s = container_of(w, struct store, write_back_work);
+    s->is_write_back_refused = s->write_back_status == STATUS_NO_SPACE;
+    if (s->is_write_back_refused) {
+        s->stats.refusals++;
+        s->is_write_back_waiting = true;
+        store_wait_for_space(s);
+        return;
+    }
+    if (s->write_back_status != STATUS_OK) {
+        store_fail(s, "written");
+        return;
+    }
+    s->is_writing_back = false;
+    if (s->is_sync_write_back) {
+        s->is_sync_write_back = false;
+        env_work_submit(s->env, &s->sync_work);
+    }
+    write_back_ends(s);
+}
+
+/* ---- after a write-back ---------------------------------------------------------------------- */
+
+/*
+ * Moves a row into the cache, unless store_get never reads it. A deletion only removes the cached
+ * row. Caching deletions would fill the cache with keys that are never read again, such as consumed
+ * queue items and short-lived replies of the client session table.
+ */
+static void retire_row(struct store *s, struct bytes key, struct blob *value)
+{
+    bool is_read = s->options.is_read == NULL || s->options.is_read(key);
+    if (!s->has_cache || !is_read) {
+        blob_unref(value);
+    } else if (value == NULL) {
+        row_cache_remove(&s->cache, key);
+    } else {
+        row_cache_put(&s->cache, key, value);
+    }
+}
+
+/* Retires up to STORE_PREFETCH_MAX rows together, so that their waits for memory overlap. */
+static void retire_some(struct store *s)
+{
+    struct blob *values[STORE_PREFETCH_MAX];
+    uint64_t hashes[STORE_PREFETCH_MAX] = {0};
+    size_t at[STORE_PREFETCH_MAX + 1] = {0};
+    unsigned n = 0;
+    buf_clear(&s->key, SIZE_MAX);
+    for (; n < STORE_PREFETCH_MAX && omap_take(&s->writing_back, &s->key, &values[n]); n++) {
+        at[n + 1] = s->key.size;
+        hashes[n] = omap_hash(bytes_of(s->key.data + at[n], at[n + 1] - at[n]), s->seed);
+    }
+    row_cache_prefetch(&s->cache, hashes, n);
+    for (unsigned i = 0; i < n; i++) {
+        retire_row(s, bytes_of(s->key.data + at[i], at[i + 1] - at[i]), values[i]);
+    }
+}
+
+/* Moves about rows_max written-back rows out of the write buffer. */
+static void retire(struct store *s, uint64_t rows_max)
+{
+    for (uint64_t i = 0; i < rows_max && s->writing_back.count > 0; i += STORE_PREFETCH_MAX) {
+        retire_some(s);
+    }
+}
+
+/* Releases the rows that callers could borrow during this turn. */
+static void end_turn(struct store *s)
+{
+    s->turn_bytes = 0;
+    store_seen_destroy_all(&s->seen);
+    omap_deinit(&s->pinned);
+    if (!s->is_writing_back) {
+        buf_clear(&s->writing_back_drops, 0);
+        bool is_hurried = s->is_write_back_wanted || s->is_sync_wanted || is_beyond(s, 2);
+        retire(s, is_hurried ? RETIRE_ROWS_HURRIED : RETIRE_ROWS);
+    }
+    uint64_t share = s->options.cache_bytes - s->engine->borrowed_bytes;
+    share -= MIN(store_waiting_bytes(s), share / WRITE_BUFFER_PART);
+    /* Evicting all at once would stall the loop. */
+    s->cache.bytes_max = MAX(share + SHRINK_BYTES, s->cache.bytes_max) - SHRINK_BYTES;
+    row_cache_trim(&s->cache);
+}
+
+/* ---- a full disk ----------------------------------------------------------------------------- */
+
+void store_wait_for_space(struct store *s)
+{
+    reached("store: the disk is full, tried again");
+    s->retry_us = env_now_us(s->env) + RETRY_US;
+}
+
+bool store_lacks_space(const struct store *s)
+{
+    return s->is_write_back_refused || s->is_sync_refused;
+}
+
+/* Retrying is safe: a failed batch wrote nothing, and a failed or busy sync keeps its data. */
+static void retry(struct store *s)
+{
+    if (env_now_us(s->env) < s->retry_us) {
+        return;
+    }
+    if (s->is_write_back_waiting) {
+        submit_write_back(s);
+    }
+    if (s->is_sync_waiting) {
+        s->is_sync_waiting = false;
+        env_work_submit(s->env, &s->sync_work);
+    }
+    store_writes_retry(s);
+}
+
+/* ---- turns ----------------------------------------------------------------------------------- */
+
+void store_flush(struct store *s)
+{
+    if (s->env->is_halted) {
+        return;
+    }
+    end_turn(s);
+    store_queues_flush(s);
+    retry(s);
+    if (s->is_writing_back || s->writing_back.count > 0 || s->is_sync_unfinished) {
+        return;
+    }
+    bool is_sync = s->is_sync_wanted && !s->is_syncing;
+    if (!is_sync && !s->is_write_back_wanted && !is_beyond(s, 1)) {
+        return;
+    }
+    if (is_sync) {
+        s->is_sync_wanted = false;
+        s->is_syncing = true;
+        s->is_sync_write_back = true;
+    }
+    start_write_back(s, is_sync);
+    s->is_writing_back = true;
+    submit_write_back(s);
+}
+
+enum status store_flush_now(struct store *s)
+{
+    ensure(s->is_starting);
+    end_turn(s);
+    if (!s->is_write_back_wanted && !is_beyond(s, 1)) {
+        return STATUS_OK;
+    }
+    start_write_back(s, false);
+    write_back_run(&s->write_back_work);
+    if (s->write_back_status == STATUS_OK) {
+        write_back_ends(s);
+        retire(s, UINT64_MAX);
+        end_turn(s);
+    }
+    return s->write_back_status;
+}
+
+void store_write_back_soon(struct store *s)
+{
+    s->is_write_back_wanted = true;
+}
+
+/* ---- syncing --------------------------------------------------------------------------------- */
+
+void store_sync_soon(struct store *s)
+{
+    s->is_sync_wanted = true;
+}
+
+static void sync_run(struct env_work *w)
+{
+    struct store *s = container_of(w, struct store, sync_work);
+    s->sync_status = s->engine->ops->sync(s->engine);
+}
+
+static void sync_done(struct env_work *w)
+{
+    struct store *s = container_of(w, struct store, sync_work);
+    s->is_sync_unfinished = s->sync_status == STATUS_BUSY;
+    s->is_sync_refused =
+        s->sync_status == STATUS_NO_SPACE || (s->is_sync_refused && s->is_sync_unfinished);
+    if (s->sync_status == STATUS_NO_SPACE || s->is_sync_unfinished) {
+        s->stats.refusals += s->is_sync_unfinished ? 0 : 1;
+        s->is_sync_waiting = true;
+        store_wait_for_space(s);
+        return;
+    }
+    if (s->sync_status != STATUS_OK) {
+        store_fail(s, "synced");
+        return;
+    }
+    s->is_syncing = false;
+    s->stats.syncs++;
+    if (s->options.synced != NULL) {
+        s->options.synced(s->options.owner);
+    }
+}
+
+void store_write_back_init(struct store *s)
+{
+    s->write_back_work = (struct env_work){.run = write_back_run, .done = write_back_done};
+    s->sync_work = (struct env_work){.run = sync_run, .done = sync_done};
+}
