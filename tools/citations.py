@@ -11,6 +11,7 @@ from collections.abc import Iterator
 
 import files
 
+RULES_FOLDER = "docs/internals/rules/"
 RULE = re.compile(r"\b(?!(?:AES|UTF|CRC|SHA|CVE|BSD|L?GPL|LICENSE)-)(?:[A-Z]{2,}-|G)[1-9]\d*\b")
 # A pattern that begins with a literal is found many times faster than one that looks behind first.
 NUMBERED = re.compile(r"-(?<=[A-Z]-)[1-9]|G[1-9]")
@@ -79,7 +80,8 @@ class Tree:
     def __init__(self, texts: dict[str, str]) -> None:
         self.texts = texts
         self.paths = "".join(f"/{name}\n" for name in texts)
-        self.rules = set(re.findall(r"(?m)^- \*\*(\S+)\*\*", texts["docs/internals/rules.md"]))
+        rules = "".join(text for name, text in texts.items() if name.startswith(RULES_FOLDER))
+        self.rules = set(re.findall(r"(?m)^- \*\*(\S+)\*\*", rules))
         self.targets = set(re.findall(r"(?m)^([a-z-]+):", texts["Makefile"]))
         self.verbs = {
             verb: options_listed(section)
@@ -192,9 +194,7 @@ class Tree:
         for start in sorted({text.rfind("\n", 0, m.start()) + 1 for m in NUMBERED.finditer(text)}):
             for rule in RULE.findall(text[start:].partition("\n")[0]):
                 if rule not in self.rules:
-                    yield text.count(
-                        "\n", 0, start
-                    ) + 1, f"no rule {rule} in docs/internals/rules.md"
+                    yield text.count("\n", 0, start) + 1, f"no rule {rule} in {RULES_FOLDER}"
         if name.endswith(".md"):
             yield from self.check_page(name)
         elif name.startswith("install/dougong."):

@@ -18,8 +18,10 @@ WITH_LEVELS = ("docs/internals/", "docs/operate/upgrades.md")
 LEVEL = re.compile(r"(?i)\blevels?(?:\]\([^)]*\))?\s\d")
 
 
-def index_of(part: str) -> str:
-    return f"docs/{part}/README.md"
+def index_of(folder: str) -> str:
+    """Returns the page that lists a folder's pages: a part's README, or the page beside a
+    subfolder that has its name."""
+    return f"{folder}.md" if folder.count("/") > 1 else f"{folder}/README.md"
 
 
 def linked_from(page: str, text: str) -> list[str]:
@@ -45,9 +47,9 @@ def check_page(page: str, texts: dict[str, str]) -> Iterator[str]:
     if not page.startswith(WITH_LEVELS) and (level := LEVEL.search(text)):
         number = text.count("\n", 0, level.start()) + 1
         yield f"{page}:{number}: names a level; users know versions"
-    part = page.split("/")[1]
-    index = index_of(part)
-    if index in texts and page != index and page not in linked_from(index, texts[index]):
+    index = index_of(posixpath.dirname(page))
+    needs_listing = page.split("/")[1] in PARTS and page != index and index in texts
+    if needs_listing and page not in linked_from(index, texts[index]):
         yield f"{page}: {index} does not list it"
 
 

@@ -20,7 +20,8 @@ TOOLS = [
 TREE = {
     "Makefile": "run:\n",
     "docs/terms.md": "| term | meaning |\n|---|---|\n| rule | a |\n",
-    "docs/internals/rules.md": "## LOG\n\n- **LOG-1** A rule.\n",
+    "docs/internals/rules/log.md": "## LOG\n\n- **LOG-1** A rule.\n",
+    "docs/internals/rules.md": "[a](rules/log.md)\n",
     "docs/reference/options.md": "## Starting\n| `--data DIR` | |\n",
     "docs/reference/tools.md": "## server\n## status\n| `--json` | |\n## nodes\n| `--json` | |\n",
     "docs/reference/commands.md": "| `GET` | yes |\n| `XADD` | not yet |\n| `CLIENT ID` | yes |\n",
@@ -67,12 +68,12 @@ CASES = [
     ("c", 'f("run dougong server --json");', "no option --json"),
     ("md", "`make tea`", "no command make tea"),
     ("md", "`GETALL key`", "no command GETALL"),
-    ("md", "[a](../docs/internals/rules.md#log), `tools/files.py`, `src/<room>`", None),
+    ("md", "[a](../docs/internals/rules/log.md#log), `tools/files.py`, `src/<room>`", None),
     ("md", "[a](rules.md)", "no page rules.md"),
-    ("md", "[a](../docs/internals/rules.md#txn)", "no heading"),
+    ("md", "[a](../docs/internals/rules/log.md#txn)", "no heading"),
     ("md", "`src/gone.c`", "no file src/gone.c"),
     ("md", f"{LONG[1:]}\n| {LONG} |\n\n    {LONG}\n```\n{LONG}\n```", None),
-    ("md", f"{LONG[10:]} [a](../docs/internals/rules.md)", None),
+    ("md", f"{LONG[10:]} [a](../docs/internals/rules/log.md)", None),
     (
         "md",
         "| Term | Meaning |\n|---|---|\n| slot, read round | a |\n\n| file | b |\n| slot | c |",
@@ -82,7 +83,7 @@ CASES = [
     ("md", "| term | meaning |\n|---|---|\n| turn, *Rules* | a |", "defined in docs/terms.md:3"),
     (
         "md",
-        "| term | meaning |\n|---|---|\n| [rule](../docs/internals/rules.md) | a |",
+        "| term | meaning |\n|---|---|\n| [rule](../docs/internals/rules/log.md) | a |",
         '"rule" is defined',
     ),
     ("c", 'int remind, maintenance; /* a stock client */ f("Bearer");', None),
@@ -100,6 +101,7 @@ PAGES = [
     ("operate/performance.md", "\n" * 151, "151 lines"),
     ("internals/long.md", "level 9\n" * 251, None),
     ("build/level.md", "\nBelow [level](full.md) 9 it fails.", ":2: names a level"),
+    ("internals/rules/unlisted.md", "", "rules.md does not list it"),
     ("build/unlisted.md", "", "does not list it"),
 ]
 

@@ -1,6 +1,6 @@
 /*
  * libraft 0.22.1 is not safe to use as it is. Each guard works around one of its defects, which is
- * described in engine_guards.c and docs/internals/rules.md. tests/mutants/engine_g*.mutant remove
+ * described in engine_guards.c and docs/internals/rules. tests/mutants/engine_g*.mutant remove
  * the guards one by one, and a test in tests/unit/replication/consensus must then fail.
  *
  * The guards depend only on struct raft and messages, not on struct engine. They read fields that
