@@ -23,6 +23,7 @@ node_lib = static_library(
         'node_stop.c',
         'node_tls.c',
         'node_topology.c',
+        'node_turn.c',
         'node_users.c',
         'node_waits.c',
         'readiness.c',

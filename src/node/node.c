@@ -16,9 +16,6 @@
 #include "ports/sentinel/sentinel.h"
 #include "security/tls/tls.h"
 
-/* A turn writes to so many peers. That is enough for a majority of five voters (PEER-15). */
-#define TURN_PEER_WRITES 3u
-
 /* ---- moving between states ------------------------------------------------------------------- */
 
 void node_move(struct node *node, enum node_state to)
@@ -33,130 +30,6 @@ void node_move(struct node *node, enum node_state to)
     };
     ensure(allowed[node->cluster.state][to]);
     node->cluster.state = to;
-}
-
-/* ---- the loop turn --------------------------------------------------------------------------- */
-
-static uint64_t memory_below_router(const struct node *node)
-{
-    uint64_t held = log_pending_bytes(&node->log) + peers_message_memory(node->peers) +
-                    locker_memory(node->locker) + change_feed_memory(node->change_feed);
-    group_set_each(g, &node->held) {
-        held += shard_memory(node->groups[g].shard);
-    }
-    return held;
-}
-
-/*
- * The answer holds for all groups: in a cluster of one, a connection's writes to several groups
- * rely on landing in the same log batch (gateway/router/round.c).
- */
-static bool may_propose(const struct node *node)
-{
-    if (node->cluster.clock.is_in_doubt) {
-        return false; /* The answers of other nodes, or a timer, trigger another turn. */
-    }
-    if (disk_gathers_writes(&node->disk)) {
-        return false; /* The end of the log's batch, or a timer, triggers another turn. */
-    }
-    if (log_pending_bytes(&node->log) >= disk_log_bytes_max(&node->disk)) {
-        reached("node: entries wait for the log");
-        return false; /* The log's next batch triggers another turn. */
-    }
-    /* The end of a write-back or sync triggers another turn. */
-    return !node->disk.is_behind || node->disk.admits_backup;
-}
-
-static void flush_shards(struct node *node)
-{
-    bool is_proposing = may_propose(node);
-    group_set_each(g, &node->held) {
-        struct shard *shard = node->groups[g].shard;
-        if (is_proposing) {
-            shard_flush(shard);
-        } else {
-            shard_flush_reads(shard);
-        }
-    }
-}
-
-static void turn(void *owner)
-{
-    struct node *node = owner;
-    cluster_time_flush(&node->cluster);
-    cluster_split_flush(&node->cluster);
-    node_births_flush(node);
-    cluster_lead_flush(&node->cluster);
-    cuts_flush(node->cuts, disk_is_full(&node->disk));
-    node_limit_flush(node);
-    node_topology_flush(node);
-    change_feed_flush(node->change_feed);
-    front_resume(&node->front);
-    node_waits_flush(node);
-    node_eviction_flush(node);
-    txn_flush(node->txn);
-    router_flush(node->router);
-    disk_admit_backup(&node->disk, disk_is_full(&node->disk) && cuts_need_log(node->cuts));
-    disk_before_flush(&node->disk);
-    flush_shards(node);
-    read_index_flush(node->read_index);
-    read_rounds_flush(node->rounds);
-    if (node->env->is_halted) {
-        return;
-    }
-    cluster_sightings_flush(&node->cluster);
-    log_flush(&node->log);
-    if (node->cluster.state != NODE_STATE_CLOSING) {
-        disk_flush(&node->disk);
-    }
-    if (node->cluster.has_started_groups && node->cluster.state != NODE_STATE_CLOSING) {
-        store_flush(&node->store);
-    }
-    router_flush_replies(node->router);
-    notify_flush(node->notify);
-    notify_flush(node->znode_feed);
-    sentinel_flush(node->sentinel);
-    pubsub_flush(node->pubsub);
-    server_flush_links(&node->server);
-    cluster_sightings_tell(&node->cluster);
-    peers_flush_some(node->peers, TURN_PEER_WRITES);
-    server_set_memory_below(&node->server, memory_below_router(node));
-    front_flush(&node->front);
-    router_warm_riders(node->router);
-    waits_end_turn(node->waits);
-    scripts_end_turn(&node->scripts);
-    shard_turn_end(&node->shard_turn);
-    node_memory_flush(node);
-    node_note_rates(node);
-    node_admin_flush(node);
-    node_users_flush(node);
-    node_loading_flush(node);
-    node_last_backup_flush(node);
-    cluster_copies_flush(&node->cluster);
-    node_stop_flush(node);
-}
-
-static void turn_of_guest(void *owner)
-{
-    struct node *node = owner;
-    peers_flush(node->peers);
-    if (node->cluster.state == NODE_STATE_CLOSING && node->is_peers_closed) {
-        node_stop_end(node);
-    }
-}
-
-void node_check(const struct node *node)
-{
-    if (node->env->turn != turn) {
-        return; /* A guest has none of these parts. */
-    }
-    server_check(&node->server);
-    router_check(node->router);
-    txn_check(node->txn);
-    combiner_check(node->combiner);
-    group_set_each(g, &node->held) {
-        shard_check(node->groups[g].shard);
-    }
 }
 
 /* ---- starting -------------------------------------------------------------------------------- */
@@ -615,7 +488,7 @@ enum status node_open_member(void *owner, struct error *error)
     readings_start(node);
     node_limit_start(node);
     node->server.holds_clients = node->options.config.awaits_restore;
-    node->env->turn = turn;
+    node->env->turn = node_turn;
     node_move(node, NODE_STATE_RUNNING);
     disk_start(&node->disk);
     catalog_start(node->catalog);
@@ -675,7 +548,7 @@ enum status node_start(struct node *node, struct error *error)
     }
     s = start_peers(node, error);
     if (s == STATUS_OK) {
-        node->env->turn = turn_of_guest;
+        node->env->turn = node_turn_of_guest;
         node_move(node, NODE_STATE_JOINING);
         cluster_join_start(&node->cluster);
         node_guest_start(node);

@@ -372,6 +372,10 @@ void node_loading_flush(struct node *node);
 void node_notify_create(struct node *node);
 void node_notify_write(void *owner, uint32_t writer, uint32_t group, uint64_t sequence);
 
+/* node_turn.c */
+void node_turn(void *owner);
+void node_turn_of_guest(void *owner);
+
 /* node_memory.c */
 void node_memory_flush(struct node *node);
 bool node_has_memory_for_entries(const void *owner);

@@ -593,7 +593,7 @@ bool replica_has_room(struct replica *r, uint64_t bytes)
         return false;
     }
     if (replica_has_one_voter(r)) {
-        return true; /* No voter can lag, and all groups must propose in the same turn (node.c). */
+        return true; /* No voter can lag, and all groups propose in the same turn (node_turn.c). */
     }
     return log_has_room(r, bytes) && replica_links_have_room(r, bytes);
 }
