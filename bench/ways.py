@@ -2,7 +2,7 @@
 """What each optional way of a read or a write gains, on the load that it was made for.
 
 The product has no switches for them. So this builds a copy of the tree in which a variable turns
-one way off, and runs that program beside itself. ARCHITECTURE.md has the figures.
+one way off, and runs that program beside itself. docs/internals/ways.md has the figures.
 """
 
 import argparse

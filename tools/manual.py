@@ -10,7 +10,8 @@ PARTS = ("start", "build", "operate", "reference", "internals")
 # People look things up in these, and do not read them through.
 UNBOUNDED = ("docs/reference/", "docs/internals/")
 LINES_MAX = 250
-LINES_MAX_OF = {"docs/operate/performance.md": 150}
+LINES_MAX_OF = {"ARCHITECTURE.md": 200, "docs/operate/performance.md": 150}
+SOURCE_INDEX = "src/README.md"
 # A feature that needs more first moves details to the reference.
 WORDS_MAX = 36_000
 # Users know versions. Only these pages say what the levels of the format are.
@@ -48,13 +49,28 @@ def check_page(page: str, texts: dict[str, str]) -> Iterator[str]:
         number = text.count("\n", 0, level.start()) + 1
         yield f"{page}:{number}: names a level; users know versions"
     index = index_of(posixpath.dirname(page))
-    needs_listing = page.split("/")[1] in PARTS and page != index and index in texts
+    needs_listing = page.count("/") > 1 and page != index and index in texts
     if needs_listing and page not in linked_from(index, texts[index]):
         yield f"{page}: {index} does not list it"
 
 
+def check_source_index(texts: dict[str, str]) -> Iterator[str]:
+    """Each room must be in the picture and have a link, and each folder of a feature must exist."""
+    text = texts.get(SOURCE_INDEX, "")
+    links = linked_from(SOURCE_INDEX, text)
+    drawn = " ".join(s for _, s, is_code in citations.markdown_lines(text) if is_code).split()
+    folders = {posixpath.dirname(name) for name in texts if name.startswith("src/")}
+    for room in sorted(folder for folder in folders if f"{folder}/meson.build" in texts):
+        if f"{room}/README.md" not in links or posixpath.basename(room) not in drawn:
+            yield f"{SOURCE_INDEX}: the picture or the table lacks the room {room}"
+    for folder in re.findall(r"[|,] `(\w+/[\w/]+)`", text):
+        if f"src/{folder}" not in folders:
+            yield f"{SOURCE_INDEX}: no folder {folder}"
+
+
 def check(texts: dict[str, str]) -> Iterator[str]:
-    for page in pages_of(texts):
+    for page in sorted(texts.keys() & {*pages_of(texts), *LINES_MAX_OF}):
         yield from check_page(page, texts)
+    yield from check_source_index(texts)
     if (count := words(texts)) > WORDS_MAX:
         yield f"docs: {count} words outside reference and internals, at most {WORDS_MAX}"

@@ -104,6 +104,17 @@ PAGES = [
     ("internals/rules/unlisted.md", "", "rules.md does not list it"),
     ("build/unlisted.md", "", "does not list it"),
 ]
+OVERVIEWS = {
+    "ARCHITECTURE.md": "\n" * 201,
+    "src/README.md": "```\na b\n```\n| [a](f/a/README.md), [c](f/c/README.md) | `f/a`, `f/d` |",
+    **{f"src/f/{room}/{name}": "" for room in "abc" for name in ("README.md", "meson.build")},
+}
+OF_OVERVIEWS = [
+    "201 lines, at most 200",
+    "the picture or the table lacks the room src/f/b",
+    "the picture or the table lacks the room src/f/c",
+    "no folder f/d",
+]
 
 
 def manual_failures():
@@ -116,6 +127,9 @@ def manual_failures():
             yield f"{name}: got {got}, wanted {wanted}"
     if "at most 36000" not in tidy(TREE | {"docs/README.md": "a\n" * 36_001}).stdout:
         yield "the manual may have no more than 36,000 words"
+    said = tidy(TREE | OVERVIEWS).stdout.splitlines()
+    if [line.partition(": ")[2] for line in said if line.startswith("FAIL")] != OF_OVERVIEWS:
+        yield f"the overviews get {said}"
 
 
 def tidy(texts: dict[str, str]) -> subprocess.CompletedProcess[str]:
@@ -153,7 +167,7 @@ def main() -> int:
     failures += manual_failures()
     for failure in failures:
         print(f"FAIL {failure}")
-    print(f"{len(CASES) + len(PAGES) + 5 - len(failures)} passed, {len(failures)} failed")
+    print(f"{len(CASES) + len(PAGES) + 6 - len(failures)} passed, {len(failures)} failed")
     return 1 if failures else 0
 
 
