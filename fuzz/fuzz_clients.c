@@ -88,7 +88,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     w->node->channels.has_room = has_room;
     w->node->channels.send = discard;
     channels_connected(&w->node->channels, PEER, LEVEL_HOSTS);
-    caller_dial(&c, w, w->node->options.listen);
+    caller_dial(&c, w, w->node->options.listen.at[LISTEN_PLAIN][0]);
     for (unsigned i = 0; i < STEPS_MAX && d.rest.size > 0; i++) {
         unsigned step = decode_u8(&d) % STEP_COUNT;
         take_step(w, &c, step, decode_bytes(&d, decode_u8(&d)));

@@ -75,7 +75,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct sources *s = sources_read(&host, 2, (char *[]){config, dir}, &options);
     sources_each_note(s, check_note);
     if (!sources_have_failed(s)) {
-        ensure(strcmp(options.node.data_dir, "d") == 0 && options.listen.count > 0 &&
+        ensure(strcmp(options.node.data_dir, "d") == 0 && options.listen[LISTEN_PLAIN].count > 0 &&
                !options.only_checks);
         struct buf text;
         buf_init(&text, SIZE_MAX / 2);

@@ -527,11 +527,8 @@ void sim_env_init(struct sim_env *e,
     (void)snprintf(client, SIM_ADDRESS_BYTES, "%s:7379", e->name);
     (void)snprintf(peer, SIM_ADDRESS_BYTES, "%s:17379", e->name);
     (void)snprintf(e->addresses[SIM_PORT_ZOOKEEPER], SIM_ADDRESS_BYTES, "%s:2181", e->name);
-    e->zookeeper_addresses[0] = e->addresses[SIM_PORT_ZOOKEEPER];
     (void)snprintf(e->addresses[SIM_PORT_CLUSTER], SIM_ADDRESS_BYTES, "%s:7479", e->name);
-    e->cluster_addresses[0] = e->addresses[SIM_PORT_CLUSTER];
     (void)snprintf(e->addresses[SIM_PORT_SENTINEL], SIM_ADDRESS_BYTES, "%s:26379", e->name);
-    e->sentinel_addresses[0] = e->addresses[SIM_PORT_SENTINEL];
     sim_disk_init(&e->disk, world_prng(world, purpose + PURPOSE_DISK));
     sim_directory_add_root(&e->disk.names, e->root);
     e->disk.capacity_bytes = options->disk_bytes > 0 ? options->disk_bytes : DISK_BYTES_DEFAULT;

@@ -216,10 +216,7 @@ struct sim_env {
     bool is_powerless; /* down since a power loss */
     bool pauses_jobs;
     struct env_listener *listeners[SIM_PORT_COUNT];
-    struct env_listener *tls_listener;  /* takes those connections of clients that use TLS */
-    const char *zookeeper_addresses[2]; /* NULL-terminated */
-    const char *cluster_addresses[2];   /* likewise */
-    const char *sentinel_addresses[2];
+    struct env_listener *tls_listener; /* takes those connections of clients that use TLS */
     char seed_texts[SIM_NODES_MAX][SIM_ADDRESS_BYTES];
     unsigned moves;            /* how often its addresses have changed */
     struct store_engine *rows; /* the running node's store, without the faults */

@@ -56,10 +56,11 @@ struct node_options sim_env_node_options(struct sim_env *e)
     (void)snprintf(e->host_name, sizeof e->host_name, "h%u", o->host);
     return (struct node_options){
         .config.data_dir = e->dir,
-        .listen = e->addresses[SIM_PORT_CLIENT],
-        .listen_cluster = o->has_cluster_port ? e->cluster_addresses : NULL,
-        .listen_zookeeper = o->has_zookeeper && !e->is_older ? e->zookeeper_addresses : NULL,
-        .listen_sentinel = o->has_sentinel ? e->sentinel_addresses : NULL,
+        .listen.at[LISTEN_PLAIN][0] = e->addresses[SIM_PORT_CLIENT],
+        .listen.at[LISTEN_CLUSTER][0] = o->has_cluster_port ? e->addresses[SIM_PORT_CLUSTER] : NULL,
+        .listen.at[LISTEN_ZOOKEEPER][0] =
+            o->has_zookeeper && !e->is_older ? e->addresses[SIM_PORT_ZOOKEEPER] : NULL,
+        .listen.at[LISTEN_SENTINEL][0] = o->has_sentinel ? e->addresses[SIM_PORT_SENTINEL] : NULL,
         .config.log_segment_bytes = o->log_segment_bytes,
         .config.log_segments = o->log_segments,
         .store_write_back_rows = o->store_write_back_rows,

@@ -126,7 +126,6 @@ void sim_tls_equip(struct sim_tls *t, struct sim_env *e, struct node_options *op
 {
     static const char *const demands[] =
         {[TLS_NO] = "no", [TLS_OPTIONAL] = "optional", [TLS_YES] = "yes"};
-    static const char *const listen[] = {SIM_TLS_ADDRESS, NULL};
     struct machine *m = &t->machines[e->index];
     const char *address = e->addresses[SIM_PORT_CLIENT];
     char names[sizeof m->names];
@@ -147,7 +146,7 @@ void sim_tls_equip(struct sim_tls *t, struct sim_env *e, struct node_options *op
     set(&m->settings, TLS_CLUSTER, demands[m->cluster]);
     options->tls = &m->settings;
     options->tls_reader = &m->reader;
-    options->listen_tls = listen;
+    options->listen.at[LISTEN_TLS][0] = SIM_TLS_ADDRESS;
 }
 
 struct sim_tls *sim_tls_create(struct sim_network *n)

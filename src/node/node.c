@@ -115,38 +115,33 @@ static void init_cluster(struct node *node)
 }
 
 /* Lists often begin with loopback, which would send each distant client to its own machine. */
-static const char *choose_announced(const char *first, const char *const *others)
+static const char *choose_announced(const char *const *bound)
 {
-    const char *chosen = first;
-    while (chosen != NULL && address_host_is_loopback(address_host(bytes_of_text(chosen)))) {
-        chosen = others != NULL ? *others++ : NULL;
+    const char *const *at = bound;
+    while (*at != NULL && address_host_is_loopback(address_host(bytes_of_text(*at)))) {
+        at++;
     }
-    return chosen != NULL ? chosen : first;
+    return *at != NULL ? *at : bound[0];
 }
 
 static void init_endpoints(struct node *node)
 {
     const struct node_options *o = &node->options;
     struct cluster *c = &node->cluster;
-    const char *const *bound[ENDPOINT_COUNT] = {&o->listen,
-                                                o->listen_tls,
-                                                o->listen_cluster,
-                                                o->listen_cluster_tls,
-                                                o->listen_sentinel,
-                                                o->listen_sentinel_tls};
-    for (unsigned k = 0; k < ENDPOINT_COUNT; k++) {
+    for (enum listen_kind kind = 0; kind < LISTEN_KIND_COUNT; kind++) {
+        const char *const *bound = o->listen.at[kind];
+        enum endpoint k = listen_table[kind].endpoint;
         char address[ADDRESS_BYTES];
-        if (bound[k] == NULL || bound[k][0] == NULL) {
+        if (k == ENDPOINT_COUNT || bound[0] == NULL) {
             continue;
         }
-        const char *const *others = k == ENDPOINT_PLAIN ? o->listen_also : bound[k] + 1;
-        struct bytes chosen = bytes_of_text(choose_announced(bound[k][0], others));
+        struct bytes chosen = bytes_of_text(choose_announced(bound));
         struct bytes host = o->config.announce_host != NULL ? bytes_of_text(o->config.announce_host)
                                                             : address_host(chosen);
         uint32_t port = o->config.announce_ports[k];
         bool is_valid = address_join(host, port != 0 ? port : address_port(chosen), address);
         map_set_word(k == ENDPOINT_PLAIN ? c->profile.client : c->endpoints.at[k - 1],
-                     is_valid ? address : bound[k][0]);
+                     is_valid ? address : bound[0]);
     }
     if (o->config.is_plain_closed) {
         map_set_word(c->profile.client, c->endpoints.at[ENDPOINT_TLS - 1]);
@@ -194,7 +189,7 @@ void node_create_peers(struct node *node)
     const struct node_options *o = &node->options;
     struct peer_options options = {
         .listen = o->peer_listen,
-        .listen_instead = o->listen_peers,
+        .listen_instead = o->listen.at[LISTEN_PEERS][0] != NULL ? o->listen.at[LISTEN_PEERS] : NULL,
         .self = node->cluster.identity.number,
         .count = identity_initial_member_count(&node->cluster.identity),
         .seeds = o->join,
@@ -374,14 +369,9 @@ static enum status start_server(struct node *node, struct error *error)
 {
     struct front_options ports = {
         .active_max = node->options.active_max,
-        .listen = node->options.listen,
-        .listen_also = node->options.listen_also,
-        .listen_tls = node->options.listen_tls,
+        .listen = &node->options.listen,
         .peer_address = node->cluster.profile.peer[0] != '\0' ? node->cluster.profile.peer : NULL,
-        .is_plain_closed = node->options.config.is_plain_closed,
         .tls = node->tls,
-        .zookeeper.listen = node->options.listen_zookeeper,
-        .zookeeper.listen_tls = node->options.listen_zookeeper_tls,
         .zookeeper.timeouts.min_ms = node->options.config.zookeeper_timeout_min_ms,
         .zookeeper.timeouts.max_ms = node->options.config.zookeeper_timeout_max_ms,
         .zookeeper.user = node->options.config.zookeeper_user,
@@ -429,8 +419,7 @@ static enum status start_server(struct node *node, struct error *error)
 static enum status open_sentinel_port(struct node *node, struct error *error)
 {
     struct sentinel_port_options options = {
-        .listen = node->options.listen_sentinel,
-        .listen_tls = node->options.listen_sentinel_tls,
+        .listen = &node->options.listen,
         .tls = node->tls,
         .password = node->options.sentinel_requirepass,
         .max_clients = node->options.config.sentinel_max_clients,
@@ -501,7 +490,7 @@ enum status node_open_member(void *owner, struct error *error)
             node->log.stats.cut_bytes > 0 ? ENV_LEVEL_WARNING : ENV_LEVEL_INFO,
             "ready listen=%s node=%" PRIu32 "/%" PRIu32 " incarnation=%" PRIu32
             " cut_bytes=%" PRIu64 " took_ms=%" PRIu64,
-            node->options.listen,
+            listen_either(&node->options.listen, LISTEN_PLAIN)[0],
             node->cluster.identity.number,
             map_count_nodes(node->cluster.map),
             node->cluster.identity.start_number,

@@ -8,6 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/config/listen.h"
 #include "base/config/node_config.h"
 #include "base/env/env.h"
 #include "base/status.h"
@@ -51,8 +52,7 @@ struct node_process {
 
 struct node_options {
     struct node_config config;
-    const char *listen;              /* the first "host:port" for clients */
-    const char *const *listen_also;  /* further addresses, NULL-terminated; may be NULL */
+    struct listen_addresses listen;
     uint64_t store_write_back_rows;  /* rows that trigger a write-back; 0: the default */
     uint64_t store_write_back_bytes; /* bytes that trigger a write-back; 0: the default */
     uint64_t trailing_bytes;         /* entries kept per group for slow followers; 0: the default */
@@ -87,16 +87,8 @@ struct node_options {
     /* Without these settings the node has no TLS, and CONFIG SET cannot give it any. */
     const struct tls_settings *tls;
     const struct tls_reader *tls_reader;
-    const char *const *listen_tls; /* addresses with TLS, NULL-terminated; NULL if there are none */
-    const char *const *listen_cluster; /* likewise, for clients in Cluster mode */
-    const char *const *listen_cluster_tls;
-    const char *const *listen_zookeeper; /* likewise, for ZooKeeper's clients */
-    const char *const *listen_zookeeper_tls;
-    const char *const *listen_sentinel; /* likewise, for the port that is only a Sentinel */
-    const char *const *listen_sentinel_tls;
-    uint32_t sentinel_files;          /* set aside for each of its addresses; 0: none are */
+    uint32_t sentinel_files;          /* set aside for each Sentinel address; 0: none are */
     const char *sentinel_requirepass; /* may be NULL or empty */
-    const char *const *listen_peers;  /* likewise; they are bound instead of peer_listen */
     /* node_start lets the owner open its own ports, once DIR is locked. It may be NULL. */
     enum status (*open_ports)(void *ctx, struct node *node, struct tls *tls, struct error *error);
     void *open_ports_ctx;

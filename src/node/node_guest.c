@@ -55,11 +55,8 @@ static void open_ports(struct env_timer *timer)
     struct node *node = container_of(timer, struct node, guest_timer);
     struct error error;
     struct front_options ports = {
-        .listen = node->options.listen,
-        .listen_also = node->options.listen_also,
-        .listen_tls = node->options.listen_tls,
+        .listen = &node->options.listen,
         .peer_address = node->cluster.profile.peer,
-        .is_plain_closed = node->options.config.is_plain_closed,
         .tls = node->tls,
     };
     struct front_guest guest = {write_refusal, &node->cluster};

@@ -23,11 +23,11 @@ static enum status change(void *owner,
 
 static bool is_for_zookeeper(const struct node *node, const char *port)
 {
-    const char *const *at = node->options.listen_zookeeper_tls;
-    while (at != NULL && *at != NULL && strcmp(*at, port) != 0) {
+    const char *const *at = node->options.listen.at[LISTEN_ZOOKEEPER_TLS];
+    while (*at != NULL && strcmp(*at, port) != 0) {
         at++;
     }
-    return at != NULL && *at != NULL;
+    return *at != NULL;
 }
 
 /* Settings that were made for Redis' clients hold for ZooKeeper's too, which is easily missed. */
@@ -57,21 +57,19 @@ enum status node_tls_start(struct node *node, struct error *error)
     if (o->tls == NULL) {
         return STATUS_OK;
     }
+    bool has_port = o->listen.at[LISTEN_TLS][0] != NULL;
     struct tls_options options = {
         .settings = o->tls,
         .failed = on_failed,
         .owner = node,
         .reader = *o->tls_reader,
-        .has_port = o->listen_tls != NULL,
+        .has_port = has_port,
         .peer_address = o->peer_listen,
-        .client_address =
-            o->listen_tls != NULL ? node->cluster.endpoints.at[ENDPOINT_TLS - 1] : NULL,
+        .client_address = has_port ? node->cluster.endpoints.at[ENDPOINT_TLS - 1] : NULL,
     };
     node->tls = tls_create(node->env, &options);
     node->admin.tls = tls_settings(node->tls);
     node->admin.change_tls = change;
-    node->admin.listen_tls = o->listen_tls != NULL ? o->listen_tls[0] : NULL;
-    node->admin.is_plain_closed = o->config.is_plain_closed;
     return tls_start(node->tls, error);
 }
 

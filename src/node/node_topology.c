@@ -191,12 +191,10 @@ static void update(struct topology *t)
     }
 }
 
-static struct front_cluster_ports create_port(struct node *node, bool is_tls)
+static struct topology *create_topology(struct node *node, enum listen_kind kind)
 {
-    const char *const *listen =
-        is_tls ? node->options.listen_cluster_tls : node->options.listen_cluster;
-    if (listen == NULL || *listen == NULL) {
-        return (struct front_cluster_ports){0};
+    if (node->options.listen.at[kind][0] == NULL) {
+        return NULL;
     }
     struct topology *t = mem_alloc_zero(sizeof *t);
     t->slots = &node->slots;
@@ -206,8 +204,8 @@ static struct front_cluster_ports create_port(struct node *node, bool is_tls)
     t->founder_count = identity_initial_member_count(&node->cluster.identity);
     t->update = update;
     t->owner = node;
-    node->topologies[is_tls] = t;
-    return (struct front_cluster_ports){.listen = listen, .topology = t};
+    node->topologies[listen_table[kind].is_tls] = t;
+    return t;
 }
 
 void node_topology_create(struct node *node, struct front_options *ports)
@@ -223,8 +221,8 @@ void node_topology_create(struct node *node, struct front_options *ports)
     node->epoch_channel = mem_alloc_zero(sizeof *node->epoch_channel);
     node->epoch_channel->node = node;
     channel_init(&node->epoch_channel->channel, &node->channels, &protocol);
-    ports->cluster = create_port(node, false);
-    ports->cluster_tls = create_port(node, true);
+    ports->topologies[LISTEN_CLUSTER] = create_topology(node, LISTEN_CLUSTER);
+    ports->topologies[LISTEN_CLUSTER_TLS] = create_topology(node, LISTEN_CLUSTER_TLS);
 }
 
 void node_topology_flush(struct node *node)

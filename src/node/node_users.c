@@ -80,8 +80,7 @@ struct acl_options node_users_options(struct node *node)
         .guess_interval_ms = node->options.config.wrong_password_delay_ms *
                              MAX(node->options.config.sibling_count, 1u),
         .takes_certificates = tls_settings_user_field(node->options.tls) != TLS_USER_OFF,
-        .offers_sasl =
-            node->options.listen_zookeeper != NULL || node->options.listen_zookeeper_tls != NULL,
+        .offers_sasl = listen_either(&node->options.listen, LISTEN_ZOOKEEPER)[0] != NULL,
     };
     disk_path(path, node->options.config.data_dir, USERS_FILE);
     enum status s = env_file_open(node->env, path, ENV_OPEN_READ, &file);

@@ -6,6 +6,7 @@ config_lib = static_library(
         'database_list.c',
         'directive.c',
         'foreign.c',
+        'listen.c',
         'manual.c',
         'master_names.c',
         'options.c',

@@ -53,7 +53,7 @@ struct node_config {
     bool is_non_voting;       /* The node holds only learners. */
     bool awaits_restore;      /* A new cluster stays closed until it is loaded. */
     bool resets_default_user; /* It gets requirepass and all rights, and is turned on. */
-    bool is_plain_closed;     /* Clients need TLS. The node's `listen` then repeats listen_tls. */
+    bool is_plain_closed;     /* With --port 0, all clients need TLS. */
 };
 
 #endif

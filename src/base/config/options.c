@@ -25,7 +25,7 @@ static bool is_given(const char *dir)
 /* Derives the default for --peer from the first --listen address. */
 static enum status derive_peer(struct options *o, struct error *error)
 {
-    const char *listen = o->listen.text[0];
+    const char *listen = o->listen[LISTEN_PLAIN].text[0];
     struct bytes host = {0};
     uint16_t port = 0;
     bool is_address = address_split(bytes_of_text(listen), &host, &port);
@@ -47,15 +47,17 @@ static enum status derive_peer(struct options *o, struct error *error)
 /* Fills peer_listen. */
 static enum status find_peer(struct options *o, struct error *error)
 {
-    if (o->peer == NULL && o->listen_peers.count > 0) {
-        memcpy(o->peer_listen, o->listen_peers.text[0], ADDRESS_BYTES);
+    if (o->peer == NULL && o->listen[LISTEN_PEERS].count > 0) {
+        memcpy(o->peer_listen, o->listen[LISTEN_PEERS].text[0], ADDRESS_BYTES);
         return STATUS_OK;
     }
     if (o->peer == NULL) {
         return derive_peer(o, error);
     }
-    for (uint32_t i = 0; i < o->listen.count && o->listen_peers.count == 0; i++) {
-        if (address_is_same(bytes_of_text(o->peer), bytes_of_text(o->listen.text[i]))) {
+    for (uint32_t i = 0; i < o->listen[LISTEN_PLAIN].count && o->listen[LISTEN_PEERS].count == 0;
+         i++) {
+        if (address_is_same(bytes_of_text(o->peer),
+                            bytes_of_text(o->listen[LISTEN_PLAIN].text[i]))) {
             return options_refuse(
                 error,
                 "--peer %s: that is --listen, for clients; peers need another port",
@@ -252,7 +254,7 @@ static void spell_as_in_cluster(struct options *o)
 static enum status check_peer(struct options *o, struct error *error)
 {
     bool is_needed = o->node.cluster != NULL || o->join.count > 0 || o->peer != NULL ||
-                     o->listen_peers.count > 0;
+                     o->listen[LISTEN_PEERS].count > 0;
     enum status s = find_peer(o, error);
     struct bytes host = address_host(bytes_of_text(o->peer_listen));
     if (s == STATUS_OK && host.size == 0) {

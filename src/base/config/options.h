@@ -10,6 +10,7 @@
 
 #include "base/bytes.h"
 #include "base/config/address.h"
+#include "base/config/listen.h"
 #include "base/config/node_config.h"
 #include "base/config/tls_settings.h"
 #include "base/limits.h"
@@ -74,20 +75,13 @@ struct options {
     const char *nodes;   /* a number, or "auto" */
     uint32_t node_count; /* That number. For "auto" it is 0, and the caller fills it in. */
     bool only_checks;
-    bool is_zookeeper_plain_closed; /* --port 0 has emptied listen_zookeeper for good. */
+    bool is_zookeeper_plain_closed; /* --port 0 has closed --listen-zookeeper. */
     uint16_t maxmemory_mask;        /* a bit for each of maxmemory_databases */
     const char *log_format;
-    const char *audit_log;      /* NULL if not given */
-    struct address_list listen; /* the first address is advertised to others */
-    const char *peer;           /* --peer as given, or NULL */
+    const char *audit_log; /* NULL if not given */
+    struct address_list listen[LISTEN_KIND_COUNT];
+    const char *peer; /* --peer as given, or NULL */
     struct address_list join;
-    struct address_list listen_peers; /* empty if the peer address itself is bound */
-    struct address_list listen_cluster;
-    struct address_list listen_cluster_tls;
-    struct address_list listen_zookeeper;
-    struct address_list listen_zookeeper_tls;
-    struct address_list listen_sentinel;
-    struct address_list listen_sentinel_tls;
     const char *host;    /* --host as given, or NULL */
     const char *split;   /* "on", "off", or NULL if not given */
     uint32_t io_threads; /* including the loop; 0 if not given */
@@ -105,7 +99,6 @@ struct options {
     const char *copies; /* the text of node.copies, or NULL */
     uint32_t port;      /* --port as given, or OPTIONS_PORT_NOT_GIVEN; it is applied to `listen` */
     uint32_t tls_port;  /* 0 for none */
-    struct address_list listen_tls; /* the hosts of `listen` with tls_port */
     struct tls_settings tls;
     struct options_data_key data_key;
     const char *http;              /* NULL if not given, like the next two */
@@ -125,6 +118,12 @@ struct options {
     const char *repeated;          /* as in a command line */
     struct options_small_sizes small_sizes;
 };
+
+/* With --port 0, the addresses of --listen only supply the hosts for other ports. */
+static inline bool options_binds(const struct options *o, enum listen_kind kind)
+{
+    return kind != LISTEN_PLAIN || !o->node.is_plain_closed;
+}
 
 /* `dougong init` */
 struct options_init {

@@ -51,38 +51,31 @@ static enum status check_tls(const struct options *o, struct error *error)
     return tls_settings_check(&o->tls, o->tls_port != 0, "--", error);
 }
 
-/* --port 0 promises that no client is served without TLS. */
-static enum status settle_pair(const struct options *o,
-                               const char *option,
-                               struct address_list *plain,
-                               struct address_list *tls,
-                               struct error *error)
+/*
+ * --port 0 promises that no client is served without TLS. So a plain port is closed if it has a
+ * partner with TLS. Otherwise it becomes that partner, and takes its announced port along.
+ */
+static enum status settle_pair(struct options *o, enum listen_kind tls, struct error *error)
 {
-    if (tls->count > 0 && o->tls_port == 0) {
-        return options_refuse(error, "%s-tls needs --tls-port", option);
+    const struct listen_row *row = &listen_table[tls];
+    uint32_t *announced = o->node.announce_ports;
+    if (o->listen[tls].count > 0 && o->tls_port == 0) {
+        return options_refuse(error, "%s needs --tls-port", row->option);
     }
-    if (o->node.is_plain_closed && tls->count == 0) {
-        *tls = *plain;
+    if (!o->node.is_plain_closed) {
+        return STATUS_OK;
     }
-    if (o->node.is_plain_closed) {
-        plain->count = 0;
+    if (o->listen[tls].count == 0) {
+        o->listen[tls] = o->listen[row->partner];
+        if (row->endpoint != ENDPOINT_COUNT && announced[row->endpoint] == 0) {
+            announced[row->endpoint] = announced[listen_table[row->partner].endpoint];
+        }
     }
+    o->listen[row->partner].count = 0;
     return STATUS_OK;
 }
 
-/* The announced port follows an address that --port 0 turns into one with TLS. */
-static void settle_announced(struct options *o,
-                             const struct address_list *with_tls,
-                             enum endpoint plain,
-                             enum endpoint tls)
-{
-    uint32_t *ports = o->node.announce_ports;
-    if (o->node.is_plain_closed && with_tls->count == 0 && ports[tls] == 0) {
-        ports[tls] = ports[plain];
-    }
-}
-
-static enum status settle_sentinel(struct options *o, struct error *error)
+static enum status check_sentinel_password(const struct options *o, struct error *error)
 {
     bool has_text = o->sentinel_requirepass[0] != '\0';
     bool has_file = o->sentinel_requirepass_file != NULL;
@@ -91,33 +84,13 @@ static enum status settle_sentinel(struct options *o, struct error *error)
             error,
             "give --sentinel-requirepass or --sentinel-requirepass-file, not both");
     }
-    if ((has_text || has_file) && o->listen_sentinel.count + o->listen_sentinel_tls.count == 0) {
+    if ((has_text || has_file) &&
+        o->listen[LISTEN_SENTINEL].count + o->listen[LISTEN_SENTINEL_TLS].count == 0) {
         return options_refuse(error,
                               "--sentinel-requirepass%s protects nothing without --listen-sentinel",
                               has_file ? "-file" : "");
     }
-    settle_announced(o, &o->listen_sentinel_tls, ENDPOINT_SENTINEL, ENDPOINT_SENTINEL_TLS);
-    return settle_pair(o, "--listen-sentinel", &o->listen_sentinel, &o->listen_sentinel_tls, error);
-}
-
-static enum status settle_further_ports(struct options *o, struct error *error)
-{
-    settle_announced(o, &o->listen_cluster_tls, ENDPOINT_CLUSTER, ENDPOINT_CLUSTER_TLS);
-    enum status s = settle_pair(o,
-                                "--listen-cluster-clients",
-                                &o->listen_cluster,
-                                &o->listen_cluster_tls,
-                                error);
-    if (s != STATUS_OK) {
-        return s;
-    }
-    o->is_zookeeper_plain_closed = o->node.is_plain_closed && o->listen_zookeeper.count > 0 &&
-                                   o->listen_zookeeper_tls.count > 0;
-    return settle_pair(o,
-                       "--listen-zookeeper",
-                       &o->listen_zookeeper,
-                       &o->listen_zookeeper_tls,
-                       error);
+    return STATUS_OK;
 }
 
 static bool is_callable_host(const char *given)
@@ -144,13 +117,13 @@ enum status options_settle_ports(struct options *o, struct error *error)
         return options_refuse(error, "--port 0 leaves no port for clients; give --tls-port");
     }
     if (!o->node.is_plain_closed && o->port != OPTIONS_PORT_NOT_GIVEN) {
-        o->listen = at_port(&o->listen, o->port);
+        o->listen[LISTEN_PLAIN] = at_port(&o->listen[LISTEN_PLAIN], o->port);
     }
     if (o->tls_port != 0) {
-        o->listen_tls = at_port(&o->listen, o->tls_port);
+        o->listen[LISTEN_TLS] = at_port(&o->listen[LISTEN_PLAIN], o->tls_port);
     }
-    for (uint32_t i = 0; i < o->listen_tls.count && !o->node.is_plain_closed; i++) {
-        if (is_listed(&o->listen, o->listen_tls.text[i])) {
+    for (uint32_t i = 0; i < o->listen[LISTEN_TLS].count && !o->node.is_plain_closed; i++) {
+        if (is_listed(&o->listen[LISTEN_PLAIN], o->listen[LISTEN_TLS].text[i])) {
             return options_refuse(
                 error,
                 "--tls-port %" PRIu32
@@ -171,8 +144,13 @@ enum status options_settle_ports(struct options *o, struct error *error)
                               o->node.zookeeper_timeout_min_ms,
                               o->node.zookeeper_timeout_max_ms);
     }
-    enum status s = settle_further_ports(o, error);
-    s = s == STATUS_OK ? settle_sentinel(o, error) : s;
+    o->is_zookeeper_plain_closed = o->node.is_plain_closed &&
+                                   o->listen[LISTEN_ZOOKEEPER].count > 0 &&
+                                   o->listen[LISTEN_ZOOKEEPER_TLS].count > 0;
+    enum status s = check_sentinel_password(o, error);
+    for (enum listen_kind k = LISTEN_TLS + 1; k < LISTEN_KIND_COUNT && s == STATUS_OK; k++) {
+        s = listen_table[k].is_tls ? settle_pair(o, k, error) : STATUS_OK;
+    }
     return s == STATUS_OK ? check_tls(o, error) : s;
 }
 
@@ -197,12 +175,11 @@ static const char *find_exposed(const struct address_list *list)
 static int count_uses(const struct options *o, const char *address)
 {
     bool is_peer = address_is_same(bytes_of_text(address), bytes_of_text(o->peer_listen));
-    return (!o->node.is_plain_closed && is_listed(&o->listen, address)) +
-           is_listed(&o->listen_tls, address) + is_listed(&o->listen_cluster, address) +
-           is_listed(&o->listen_cluster_tls, address) + is_listed(&o->listen_zookeeper, address) +
-           is_listed(&o->listen_zookeeper_tls, address) + is_listed(&o->listen_sentinel, address) +
-           is_listed(&o->listen_sentinel_tls, address) +
-           (o->listen_peers.count > 0 ? is_listed(&o->listen_peers, address) : is_peer);
+    int count = is_peer && o->listen[LISTEN_PEERS].count == 0;
+    for (enum listen_kind k = 0; k < LISTEN_KIND_COUNT; k++) {
+        count += options_binds(o, k) && is_listed(&o->listen[k], address);
+    }
+    return count;
 }
 
 static bool is_password_given(const struct options *o)
@@ -282,11 +259,16 @@ static enum status check_guards(const struct options *o,
                           has_plain_peers ? "TLS between nodes (--tls-cluster yes), " : "");
 }
 
-static enum status check_list(const struct options *o,
-                              const char *option,
-                              const struct address_list *list,
-                              struct error *error)
+/*
+ * Even the Sentinel port, which tells only addresses, needs TLS beyond loopback: clients take the
+ * cluster's password to whatever address they are told.
+ */
+static enum status check_list(const struct options *o, enum listen_kind kind, struct error *error)
 {
+    const struct listen_row *row = &listen_table[kind];
+    const struct address_list *list = &o->listen[kind];
+    const char *option =
+        listen_table[row->is_tls && o->node.is_plain_closed ? row->partner : kind].option;
     for (uint32_t i = 0; i < list->count; i++) {
         if (count_uses(o, list->text[i]) > 1) {
             return options_refuse(error,
@@ -295,56 +277,39 @@ static enum status check_list(const struct options *o,
                                   list->text[i]);
         }
     }
-    bool is_plain =
-        list == &o->listen_cluster || list == &o->listen_zookeeper || list == &o->listen_sentinel;
-    return check_guards(o, option, find_exposed(list), is_plain, error);
+    return check_guards(o, option, find_exposed(list), !row->is_tls && kind != LISTEN_PEERS, error);
 }
 
 /* --zookeeper-user waives the password, so only certificates can keep strangers out. */
 static enum status check_zookeeper(const struct options *o, struct error *error)
 {
-    const char *with_tls =
-        o->node.is_plain_closed ? "--listen-zookeeper" : "--listen-zookeeper-tls";
-    enum status s = check_list(o, "--listen-zookeeper", &o->listen_zookeeper, error);
-    s = s == STATUS_OK ? check_list(o, with_tls, &o->listen_zookeeper_tls, error) : s;
-    if (s == STATUS_OK && o->node.zookeeper_user != NULL && !o->insecure &&
-        find_exposed(&o->listen_zookeeper_tls) != NULL &&
+    if (o->node.zookeeper_user != NULL && !o->insecure &&
+        find_exposed(&o->listen[LISTEN_ZOOKEEPER_TLS]) != NULL &&
         tls_settings_auth_clients(&o->tls) != TLS_YES) {
         return options_refuse(
             error,
             "--zookeeper-user: beyond loopback this node needs certificates of clients "
             "(--tls-auth-clients yes), or else --insecure");
     }
-    return s;
-}
-
-/*
- * This port tells only addresses, so it needs no password of its own. It does need TLS, because
- * clients take the cluster's password to whatever address they are told.
- */
-static enum status check_sentinel(const struct options *o, struct error *error)
-{
-    const char *with_tls = o->node.is_plain_closed ? "--listen-sentinel" : "--listen-sentinel-tls";
-    enum status s = check_list(o, "--listen-sentinel", &o->listen_sentinel, error);
-    return s == STATUS_OK ? check_list(o, with_tls, &o->listen_sentinel_tls, error) : s;
+    return STATUS_OK;
 }
 
 enum status options_check_exposure(const struct options *o, struct error *error)
 {
-    if (is_listed(&o->listen_tls, o->peer_listen)) {
+    if (is_listed(&o->listen[LISTEN_TLS], o->peer_listen)) {
         return options_refuse(error,
                               "--tls-port %" PRIu32 ": that is the port for peers; take another",
                               o->tls_port);
     }
     const char *peer = is_exposed(o->peer_listen) ? o->peer_listen : NULL;
-    const char *with_tls =
-        o->node.is_plain_closed ? "--listen-cluster-clients" : "--listen-cluster-clients-tls";
-    enum status s =
-        check_guards(o, "--listen", find_exposed(&o->listen), !o->node.is_plain_closed, error);
-    s = s == STATUS_OK ? check_list(o, "--listen-cluster-clients", &o->listen_cluster, error) : s;
-    s = s == STATUS_OK ? check_list(o, with_tls, &o->listen_cluster_tls, error) : s;
+    enum status s = check_guards(o,
+                                 "--listen",
+                                 find_exposed(&o->listen[LISTEN_PLAIN]),
+                                 !o->node.is_plain_closed,
+                                 error);
+    for (enum listen_kind k = LISTEN_TLS + 1; k < LISTEN_KIND_COUNT && s == STATUS_OK; k++) {
+        s = check_list(o, k, error);
+    }
     s = s == STATUS_OK ? check_zookeeper(o, error) : s;
-    s = s == STATUS_OK ? check_sentinel(o, error) : s;
-    s = s == STATUS_OK ? check_list(o, "--listen-peers", &o->listen_peers, error) : s;
     return s == STATUS_OK ? check_guards(o, "--peer", peer, false, error) : s;
 }

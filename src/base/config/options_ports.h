@@ -5,7 +5,7 @@
 
 #include "base/config/options.h"
 
-/* Applies --port to `listen`, and derives `listen_tls`. */
+/* Applies --port to --listen, and derives the addresses with TLS. */
 MUST_CHECK enum status options_settle_ports(struct options *o, struct error *error);
 /* Once peer_listen is known, refuses a node that would be open to others (TLS-1). */
 MUST_CHECK enum status options_check_exposure(const struct options *o, struct error *error);

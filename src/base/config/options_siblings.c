@@ -22,22 +22,28 @@ static bool has_port(const struct address_list *list, uint32_t port)
     return false;
 }
 
+static bool binds_port(const struct options *o, bool is_per_sibling, uint32_t port)
+{
+    for (enum listen_kind k = 0; k < LISTEN_KIND_COUNT; k++) {
+        if (listen_table[k].is_per_sibling == is_per_sibling && options_binds(o, k) &&
+            has_port(&o->listen[k], port)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool options_is_shared_port(const struct options *o, uint16_t port)
 {
-    return (!o->node.is_plain_closed && has_port(&o->listen, port)) ||
-           has_port(&o->listen_tls, port) || has_port(&o->listen_zookeeper, port) ||
-           has_port(&o->listen_zookeeper_tls, port) || has_port(&o->listen_sentinel, port) ||
-           has_port(&o->listen_sentinel_tls, port) || (o->http != NULL && port_of(o->http) == port);
+    return binds_port(o, false, port) || (o->http != NULL && port_of(o->http) == port);
 }
 
 /* ---- checking -------------------------------------------------------------------------------- */
 
 static bool is_port_of_first(const struct options *o, uint32_t port)
 {
-    bool is_for_peers = o->listen_peers.count > 0 ? has_port(&o->listen_peers, port)
-                                                  : port_of(o->peer_listen) == port;
-    return is_for_peers || has_port(&o->listen_cluster, port) ||
-           has_port(&o->listen_cluster_tls, port) || options_is_shared_port(o, (uint16_t)port);
+    bool is_for_peers = o->listen[LISTEN_PEERS].count == 0 && port_of(o->peer_listen) == port;
+    return is_for_peers || binds_port(o, true, port) || options_is_shared_port(o, (uint16_t)port);
 }
 
 /* All series have the same step, so two of them meet only if one reaches the other's first port. */
@@ -103,31 +109,22 @@ static enum status check_peer(const struct options *o, uint32_t count, struct er
 
 enum status options_check_siblings(const struct options *o, uint32_t count, struct error *error)
 {
-    const struct {
-        const char *option;
-        const struct address_list *list;
-        uint32_t port;
-    } series[] = {
-        {"--listen-peers", &o->listen_peers, 0},
-        {"--listen-cluster-clients", &o->listen_cluster, 0},
-        {"--listen-cluster-clients-tls", &o->listen_cluster_tls, 0},
-        {"--announce-cluster-port", NULL, o->node.announce_ports[ENDPOINT_CLUSTER]},
-        {"--announce-cluster-tls-port", NULL, o->node.announce_ports[ENDPOINT_CLUSTER_TLS]},
-    };
     if (strcmp(o->store, OPTIONS_STORE_MEM) == 0) {
         return options_refuse(
             error,
             "--nodes: with --store mem no group could split; leave one of them out");
     }
     enum status s = check_peer(o, count, error);
-    for (size_t k = 0; k < COUNT_OF(series) && s == STATUS_OK; k++) {
-        const struct address_list *list = series[k].list;
-        s = check_series(o, series[k].option, series[k].port, count, error);
-        for (uint32_t i = 0; list != NULL && i < list->count && s == STATUS_OK; i++) {
-            s = check_series(o, series[k].option, port_of(list->text[i]), count, error);
+    for (enum listen_kind k = 0; k < LISTEN_KIND_COUNT; k++) {
+        const struct listen_row *row = &listen_table[k];
+        for (uint32_t i = 0; row->is_per_sibling && i < o->listen[k].count && s == STATUS_OK; i++) {
+            s = check_series(o, row->option, port_of(o->listen[k].text[i]), count, error);
         }
     }
-    return s;
+    uint32_t plain = o->node.announce_ports[ENDPOINT_CLUSTER];
+    uint32_t tls = o->node.announce_ports[ENDPOINT_CLUSTER_TLS];
+    s = s == STATUS_OK ? check_series(o, "--announce-cluster-port", plain, count, error) : s;
+    return s == STATUS_OK ? check_series(o, "--announce-cluster-tls-port", tls, count, error) : s;
 }
 
 /* ---- deriving -------------------------------------------------------------------------------- */
@@ -142,17 +139,17 @@ static void shift(char address[ADDRESS_BYTES], uint32_t index)
 
 static void shift_ports(struct options *o, uint32_t index)
 {
-    struct address_list *lists[] = {&o->listen_peers, &o->listen_cluster, &o->listen_cluster_tls};
-    uint32_t *ports[] = {&o->node.announce_ports[ENDPOINT_CLUSTER],
-                         &o->node.announce_ports[ENDPOINT_CLUSTER_TLS]};
+    uint32_t *announced = o->node.announce_ports;
     shift(o->peer_listen, index);
-    for (size_t k = 0; k < COUNT_OF(lists); k++) {
-        for (uint32_t i = 0; i < lists[k]->count; i++) {
-            shift(lists[k]->text[i], index);
+    for (enum listen_kind k = 0; k < LISTEN_KIND_COUNT; k++) {
+        const struct listen_row *row = &listen_table[k];
+        for (uint32_t i = 0; row->is_per_sibling && i < o->listen[k].count; i++) {
+            shift(o->listen[k].text[i], index);
         }
-    }
-    for (size_t k = 0; k < COUNT_OF(ports); k++) {
-        *ports[k] += *ports[k] != 0 ? index * OPTIONS_SIBLING_PORT_STEP : 0;
+        if (row->is_per_sibling && row->endpoint != ENDPOINT_COUNT &&
+            announced[row->endpoint] != 0) {
+            announced[row->endpoint] += index * OPTIONS_SIBLING_PORT_STEP;
+        }
     }
 }
 

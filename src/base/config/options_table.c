@@ -23,7 +23,7 @@ const struct option options_server_table[] = {
      .topic = OPTION_TOPIC_START,
      .help = "checks the options and certificates, prints each value with its source, and\n"
              "exits. It changes nothing, so the node may be running."},
-    {"--listen", "HOST:PORT", OPTION_ADDRESSES, offsetof(struct options, listen),
+    {"--listen", "HOST:PORT", OPTION_ADDRESSES, offsetof(struct options, listen[LISTEN_PLAIN]),
      .fallback = "127.0.0.1:7379",
      .topic = OPTION_TOPIC_ADDRESSES,
      .help = "address for clients. Give up to 16, separated by commas or in repeated options.\n"
@@ -54,26 +54,27 @@ const struct option options_server_table[] = {
      .topic = OPTION_TOPIC_ADDRESSES,
      .help = "this node's address for the other nodes; a founder's is in --cluster. Default:\n"
              "the first --listen address, with its port + 10000."},
-    {"--listen-peers", "HOST:PORT", OPTION_ADDRESSES, offsetof(struct options, listen_peers),
+    {"--listen-peers", "HOST:PORT", OPTION_ADDRESSES,
+     offsetof(struct options, listen[LISTEN_PEERS]),
      .topic = OPTION_TOPIC_ADDRESSES,
      .help = "the address that this node binds for the other nodes instead of --peer, such as\n"
              "0.0.0.0:17379 in a container. Give up to 16."},
     {"--listen-cluster-clients", "HOST:PORT", OPTION_ADDRESSES,
-     offsetof(struct options, listen_cluster),
+     offsetof(struct options, listen[LISTEN_CLUSTER]),
      .topic = OPTION_TOPIC_CLIENTS,
      .help = "address for clients in Cluster mode. Give up to 16. With --port 0 it speaks TLS,\n"
              "or is closed if --listen-cluster-clients-tls is given."},
     {"--listen-cluster-clients-tls", "HOST:PORT", OPTION_ADDRESSES,
-     offsetof(struct options, listen_cluster_tls),
+     offsetof(struct options, listen[LISTEN_CLUSTER_TLS]),
      .topic = OPTION_TOPIC_CLIENTS,
      .help = "address for clients in Cluster mode that use TLS. It needs --tls-port."},
     {"--listen-zookeeper", "HOST:PORT", OPTION_ADDRESSES,
-     offsetof(struct options, listen_zookeeper),
+     offsetof(struct options, listen[LISTEN_ZOOKEEPER]),
      .topic = OPTION_TOPIC_ZOOKEEPER,
      .help = "address for ZooKeeper's clients. Give up to 16. With --port 0 it speaks TLS, or\n"
              "is closed if --listen-zookeeper-tls is given."},
     {"--listen-zookeeper-tls", "HOST:PORT", OPTION_ADDRESSES,
-     offsetof(struct options, listen_zookeeper_tls),
+     offsetof(struct options, listen[LISTEN_ZOOKEEPER_TLS]),
      .topic = OPTION_TOPIC_ZOOKEEPER,
      .help = "address for ZooKeeper's clients that use TLS. It needs --tls-port."},
     {"--zookeeper-user", "NAME", OPTION_TEXT, offsetof(struct options, node.zookeeper_user),
@@ -137,12 +138,13 @@ const struct option options_server_table[] = {
      .topic = OPTION_TOPIC_PLACEMENT,
      .help = "hold copies for reads, but never vote or lead, so that no write waits for this\n"
              "node. A node that has votes gives them up once enough others can vote."},
-    {"--listen-sentinel", "HOST:PORT", OPTION_ADDRESSES, offsetof(struct options, listen_sentinel),
+    {"--listen-sentinel", "HOST:PORT", OPTION_ADDRESSES,
+     offsetof(struct options, listen[LISTEN_SENTINEL]),
      .topic = OPTION_TOPIC_CLIENTS,
      .help = "address that is only a Sentinel, and reaches no data. Give up to 16. With\n"
              "--port 0 it speaks TLS, or is closed if --listen-sentinel-tls is given."},
     {"--listen-sentinel-tls", "HOST:PORT", OPTION_ADDRESSES,
-     offsetof(struct options, listen_sentinel_tls),
+     offsetof(struct options, listen[LISTEN_SENTINEL_TLS]),
      .topic = OPTION_TOPIC_CLIENTS,
      .help = "address that is only a Sentinel, for clients that use TLS. It needs --tls-port."},
     {"--announce-sentinel-port", "PORT", OPTION_NUMBER,

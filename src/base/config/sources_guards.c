@@ -201,9 +201,9 @@ static bool has_password(const struct options *o)
 /* Replaces the wildcards of `bind` with loopback. Returns false if it has none. */
 static bool confine_to_loopback(struct sources *s)
 {
-    const struct address_list bound = s->options->listen;
+    const struct address_list bound = s->options->listen[LISTEN_PLAIN];
     bool has_wildcard = false;
-    s->options->listen = (struct address_list){0};
+    s->options->listen[LISTEN_PLAIN] = (struct address_list){0};
     for (uint32_t i = 0; i < bound.count; i++) {
         const char *address = bound.text[i];
         if (address_host_is_any(address_host(bytes_of_text(address)))) {
@@ -213,8 +213,10 @@ static bool confine_to_loopback(struct sources *s)
             address = is_ipv6 ? ipv6 : sources_keep(s, "127.0.0.1%s", port);
             has_wildcard = true;
         }
-        enum status status =
-            parser_add_address("bind", bytes_of_text(address), &s->options->listen, NULL);
+        enum status status = parser_add_address("bind",
+                                                bytes_of_text(address),
+                                                &s->options->listen[LISTEN_PLAIN],
+                                                NULL);
         ensure(status == STATUS_OK);
     }
     return has_wildcard;

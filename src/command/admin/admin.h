@@ -4,6 +4,7 @@
 
 #include <stddef.h>
 
+#include "base/config/listen.h"
 #include "base/status.h"
 #include "command/admin/settings.h"
 
@@ -26,18 +27,13 @@ struct command_admin {
     struct settings *settings;
     const struct acl *acl;
     const struct evict_settings *maxmemory; /* NULL stands for the defaults. */
-    const char *listen;                     /* "host:port" for clients */
-    const char *const *listen_also;         /* further addresses, NULL-terminated; may be NULL */
-    const char *data_dir;                   /* this node's data directory */
+    const struct listen_addresses *listen;
+    const char *data_dir; /* this node's data directory */
     bool has_config_file;
-    /* Only the ports for Cluster clients show these four. They are as in struct node_options. */
-    const char *const *listen_cluster;
-    const char *const *listen_cluster_tls;
+    /* Only the ports for Cluster clients show these two. They are as in struct node_options. */
     const char *peer_listen;
     const struct node_config *config;
     const char *log_level;          /* NULL for the default */
-    const char *listen_tls;         /* the first address with TLS, or NULL */
-    bool is_plain_closed;           /* `listen` is an address with TLS too. */
     const struct tls_settings *tls; /* those in force; may be NULL, and change_tls is then too */
     /* Starts to load new settings. Unless this fails, the client is woken with the outcome. */
     enum status (*change_tls)(void *owner,

@@ -60,30 +60,22 @@ const struct command *port_command(enum port_mode mode, const struct command *co
 
 static void show_hosts(const struct command_admin *admin, struct buf *out)
 {
-    const char *const *all =
-        admin->listen_cluster != NULL ? admin->listen_cluster : admin->listen_cluster_tls;
-    setting_append_hosts(all[0], all + 1, out);
-}
-
-static void append_port(const char *address, struct buf *out)
-{
-    const char *colon = address != NULL ? strrchr(address, ':') : NULL;
-    buf_append_text(out, colon != NULL ? colon + 1 : "0");
+    setting_append_hosts(listen_either(admin->listen, LISTEN_CLUSTER), out);
 }
 
 static void show_port(const struct command_admin *admin, struct buf *out)
 {
-    append_port(admin->listen_cluster != NULL ? admin->listen_cluster[0] : NULL, out);
+    setting_append_port(admin->listen->at[LISTEN_CLUSTER][0], out);
 }
 
 static void show_tls_port(const struct command_admin *admin, struct buf *out)
 {
-    append_port(admin->listen_cluster_tls != NULL ? admin->listen_cluster_tls[0] : NULL, out);
+    setting_append_port(admin->listen->at[LISTEN_CLUSTER_TLS][0], out);
 }
 
 static void show_peer_port(const struct command_admin *admin, struct buf *out)
 {
-    append_port(admin->peer_listen, out);
+    setting_append_port(admin->peer_listen, out);
 }
 
 static void show_timeout(const struct command_admin *admin, struct buf *out)

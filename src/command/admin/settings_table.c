@@ -247,30 +247,36 @@ static void append_host(const char *address, struct buf *out)
 }
 
 /* Redis has a single port, so this lists only the hosts that share the first address's port. */
-void setting_append_hosts(const char *first, const char *const *also, struct buf *out)
+void setting_append_hosts(const char *const *addresses, struct buf *out)
 {
-    append_host(first, out);
-    for (; also != NULL && *also != NULL; also++) {
-        if (strcmp(port_of(*also), port_of(first)) == 0) {
+    append_host(addresses[0], out);
+    for (const char *const *also = addresses + 1; *also != NULL; also++) {
+        if (strcmp(port_of(*also), port_of(addresses[0])) == 0) {
             buf_append_text(out, " ");
             append_host(*also, out);
         }
     }
 }
 
+void setting_append_port(const char *address, struct buf *out)
+{
+    const char *colon = address != NULL ? strrchr(address, ':') : NULL;
+    buf_append_text(out, colon != NULL ? colon + 1 : "0");
+}
+
 static void show_hosts(const struct command_admin *admin, struct buf *out)
 {
-    setting_append_hosts(admin->listen, admin->listen_also, out);
+    setting_append_hosts(listen_either(admin->listen, LISTEN_PLAIN), out);
 }
 
 static void show_port(const struct command_admin *admin, struct buf *out)
 {
-    buf_append_text(out, admin->is_plain_closed ? "0" : port_of(admin->listen));
+    setting_append_port(admin->listen->at[LISTEN_PLAIN][0], out);
 }
 
 static void show_tls_port(const struct command_admin *admin, struct buf *out)
 {
-    buf_append_text(out, admin->listen_tls != NULL ? port_of(admin->listen_tls) : "0");
+    setting_append_port(admin->listen->at[LISTEN_TLS][0], out);
 }
 
 static void show_dir(const struct command_admin *admin, struct buf *out)

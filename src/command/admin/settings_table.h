@@ -60,7 +60,9 @@ const struct setting *setting_find(struct bytes name);
 const struct evict_settings *setting_maxmemory(const struct command_admin *admin);
 
 /* Appends the value of `bind` for these addresses. `also` ends with NULL, and may be NULL. */
-void setting_append_hosts(const char *first, const char *const *also, struct buf *out);
+void setting_append_hosts(const char *const *addresses, struct buf *out);
+/* Appends the port of an address, or 0 if the address is NULL. */
+void setting_append_port(const char *address, struct buf *out);
 /* Appends the setting's value as CONFIG GET shows it. */
 void setting_show(const struct setting *s, const struct command_admin *admin, struct buf *out);
 

@@ -130,13 +130,11 @@ static void note_clients(struct node *node, struct health *h)
 
 static uint64_t list_ports(const struct node *node)
 {
-    const struct node_options *o = &node->options;
-    uint64_t ports = o->config.is_plain_closed ? 0 : 1u << ENDPOINT_PLAIN;
-    for (unsigned kind = ENDPOINT_TLS; kind < ENDPOINT_COUNT; kind++) {
-        ports |= node->cluster.endpoints.at[kind - 1][0] != '\0' ? 1u << kind : 0;
+    uint64_t ports = 0;
+    for (enum listen_kind k = 0; k < LISTEN_PEERS; k++) {
+        ports |= node->options.listen.at[k][0] != NULL ? 1u << health_port_bit(k) : 0;
     }
-    ports |= o->listen_zookeeper != NULL ? 1u << HEALTH_PORT_ZOOKEEPER : 0;
-    return ports | (o->listen_zookeeper_tls != NULL ? 1u << HEALTH_PORT_ZOOKEEPER_TLS : 0);
+    return ports;
 }
 
 static void note_failures(const struct node *node, struct health *h)

@@ -24,11 +24,8 @@ static const char *port_of(const char *address)
 
 static const char *address_of(const struct readings *r)
 {
-    const struct node_options *o = &r->node->options;
-    if (r->topology == NULL) {
-        return o->listen;
-    }
-    return o->listen_cluster != NULL ? o->listen_cluster[0] : o->listen_cluster_tls[0];
+    enum listen_kind kind = r->topology != NULL ? LISTEN_CLUSTER : LISTEN_PLAIN;
+    return listen_either(&r->node->options.listen, kind)[0];
 }
 
 static uint32_t peers_reached(const struct cluster *c)

@@ -265,7 +265,7 @@ struct ensemble *ensemble_create(struct node *node)
     };
     e->node = node;
     e->timer.cb = on_tick;
-    e->lacks_port[self(e)] = o->listen_zookeeper == NULL && o->listen_zookeeper_tls == NULL;
+    e->lacks_port[self(e)] = listen_either(&o->listen, LISTEN_ZOOKEEPER)[0] == NULL;
     channel_init(&e->channel, &node->channels, &protocol);
     return e;
 }

@@ -4,16 +4,15 @@
 
 _Static_assert((int)ENDPOINT_COUNT <= (int)HEALTH_PORT_ZOOKEEPER, "each port has its own bit");
 
-static const char *const options[HEALTH_PORT_END] = {
-    [ENDPOINT_PLAIN] = "--listen",
-    [ENDPOINT_TLS] = "--tls-port",
-    [ENDPOINT_CLUSTER] = "--listen-cluster-clients",
-    [ENDPOINT_CLUSTER_TLS] = "--listen-cluster-clients-tls",
-    [ENDPOINT_SENTINEL] = "--listen-sentinel",
-    [ENDPOINT_SENTINEL_TLS] = "--listen-sentinel-tls",
-    [HEALTH_PORT_ZOOKEEPER] = "--listen-zookeeper",
-    [HEALTH_PORT_ZOOKEEPER_TLS] = "--listen-zookeeper-tls",
-};
+static const char *option_of(unsigned bit)
+{
+    for (enum listen_kind k = 0; k < LISTEN_PEERS; k++) {
+        if (health_port_bit(k) == bit) {
+            return listen_table[k].option;
+        }
+    }
+    return NULL;
+}
 
 static bool is_for_cluster_mode(unsigned kind)
 {
@@ -29,7 +28,7 @@ static uint32_t count_with_port(const struct exam *e, unsigned kind)
 {
     uint32_t count = 0;
     exam_each(n, e) {
-        count += options[kind] != NULL && has_port(e, n, kind) ? 1 : 0;
+        count += option_of(kind) != NULL && has_port(e, n, kind) ? 1 : 0;
     }
     return count;
 }
@@ -48,7 +47,7 @@ void check_port_missing(const struct exam *e, struct finding *f)
             if (count == 0) {
                 continue;
             }
-            buf_printf(&names, "%s%s", names.size > 0 ? " and " : "", options[kind]);
+            buf_printf(&names, "%s%s", names.size > 0 ? " and " : "", option_of(kind));
             if (count == 1 || is_for_cluster_mode(kind)) {
                 f->severity = SEVERITY_WARNING;
             }
@@ -104,13 +103,13 @@ void check_address_unusable(const struct exam *e, struct finding *f)
                 finding_add(f,
                             n,
                             "announces the same address for %s as node %" PRIu32,
-                            options[kind],
+                            option_of(kind),
                             namesake);
             } else if (problem != NULL && should_be_reachable(e, n, kind)) {
                 finding_add(f,
                             n,
                             "announces an address for %s that fails (%s)",
-                            options[kind],
+                            option_of(kind),
                             problem);
             }
         }

@@ -4,6 +4,7 @@
 #define DOCTOR_HEALTH_H
 
 #include "base/bytes.h"
+#include "base/config/listen.h"
 #include "base/endpoint.h"
 #include "base/status.h"
 #include "planning/doctor/failures.h"
@@ -124,6 +125,13 @@ enum health_port {
     HEALTH_PORT_ZOOKEEPER_TLS,
     HEALTH_PORT_END,
 };
+
+static inline unsigned health_port_bit(enum listen_kind kind)
+{
+    const struct listen_row *row = &listen_table[kind];
+    unsigned of_zookeeper = row->is_tls ? HEALTH_PORT_ZOOKEEPER_TLS : HEALTH_PORT_ZOOKEEPER;
+    return row->endpoint != ENDPOINT_COUNT ? row->endpoint : of_zookeeper;
+}
 
 /* The bytes are borrowed. */
 struct health {

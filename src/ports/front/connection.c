@@ -527,17 +527,17 @@ struct connection *connection_accept(struct front *f,
     c->front = f;
     c->conn = conn;
     list_init(&c->cork_link);
-    conn->events = listener->is_zookeeper ? &zookeeper_events : &first_events;
+    conn->events = front_is_for_zookeeper(listener->kind) ? &zookeeper_events : &first_events;
     conn->owner = c;
     bytes_copy(c->local, bytes_of_text(local));
     session_init(&c->session, f->server, peer, c->local);
-    c->session.client.is_tls = listener->is_tls;
+    c->session.client.is_tls = listen_table[listener->kind].is_tls;
     c->session.client.certified_names = tls_conn_users(conn);
-    if (listener->topology != NULL) {
-        session_set_topology(&c->session, listener->topology);
+    if (f->options.topologies[listener->kind] != NULL) {
+        session_set_topology(&c->session, f->options.topologies[listener->kind]);
         c->is_special = true;
     }
-    if (listener->is_zookeeper) {
+    if (front_is_for_zookeeper(listener->kind)) {
         c->zk = zk_client_create(f->zookeeper, c);
     } else {
         session_certify(&c->session);

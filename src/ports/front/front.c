@@ -27,7 +27,7 @@ enum status front_start(struct front *f,
     f->again.cb = env_timer_do_nothing;
     f->wave_pause.cb = env_timer_do_nothing;
     server->front = &connection_front;
-    f->zookeeper = zk_port_create(server, &options->zookeeper);
+    f->zookeeper = zk_port_create(server, options->listen, &options->zookeeper);
     return front_listen(f, error);
 }
 

@@ -27,12 +27,6 @@
 
 struct tls;
 
-/* These are the ports of one kind for clients in Cluster mode. Both fields are borrowed. */
-struct front_cluster_ports {
-    const char *const *listen; /* NULL-terminated, or NULL */
-    struct topology *topology;
-};
-
 /* Siblings count their clients together, because maxclients is a limit of their server. */
 struct front_siblings {
     void (*tell)(struct front_siblings *s, uint64_t own_clients);
@@ -40,14 +34,10 @@ struct front_siblings {
 };
 
 struct front_options {
-    const char *listen;             /* "host:port"; borrowed */
-    const char *const *listen_also; /* NULL-terminated further addresses, or NULL; borrowed */
-    const char *const *listen_tls;  /* the same for addresses with TLS */
-    const char *peer_address;       /* for ADDRESS_QUESTION; borrowed, and NULL if there is none */
-    bool is_plain_closed;           /* Only listen_tls is used. */
-    struct tls *tls;                /* borrowed; needed for listen_tls */
-    struct front_cluster_ports cluster;
-    struct front_cluster_ports cluster_tls;
+    const struct listen_addresses *listen; /* borrowed */
+    const char *peer_address; /* for ADDRESS_QUESTION; borrowed, and NULL if there is none */
+    struct tls *tls;          /* borrowed; needed for the ports with TLS */
+    struct topology *topologies[LISTEN_KIND_COUNT]; /* borrowed; only Cluster ports have one */
     struct zk_port_options zookeeper;
     struct front_siblings *siblings; /* borrowed; NULL without a supervisor */
     uint32_t active_max;             /* 0 selects SERVER_ACTIVE_CONNECTIONS */
@@ -55,11 +45,22 @@ struct front_options {
 
 struct front_listener {
     struct env_listener port;
-    const char *address;
-    struct topology *topology; /* NULL unless it is for clients in Cluster mode */
-    bool is_tls;
-    bool is_zookeeper;
+    enum listen_kind kind;
+    const char *address; /* This is NULL until the listener is opened. */
 };
+
+static inline bool front_is_for_zookeeper(enum listen_kind kind)
+{
+    return kind == LISTEN_ZOOKEEPER || kind == LISTEN_ZOOKEEPER_TLS;
+}
+
+/* Opens a copy of `model` in `listeners` for each address of its kind, unless one is open there. */
+MUST_CHECK enum status front_listen_at(struct env *env,
+                                       struct tls *tls,
+                                       const struct listen_addresses *addresses,
+                                       struct front_listener model,
+                                       struct front_listener *listeners,
+                                       struct error *error);
 
 struct spare_place {
     struct connection *connection;
@@ -99,9 +100,7 @@ struct front {
     struct env *env;
     struct server *server; /* All its sessions are part of a struct connection. */
     struct front_options options;
-    struct front_listener listeners[6 * LIMIT_LISTEN_ADDRESSES]; /* of all six kinds */
-    size_t listener_count;
-    size_t guest_listener_count; /* the first ones, which were open before the start */
+    struct front_listener listeners[LISTEN_SENTINEL][LIMIT_LISTEN_ADDRESSES]; /* by kind */
     struct front_guest guest;
     struct spare_place spares[SERVER_SPARE_PLACES]; /* the oldest first */
     uint32_t spare_count;

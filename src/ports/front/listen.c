@@ -89,11 +89,11 @@ static void on_accepted(struct env_listener *listener, struct env_conn *conn, co
         refuse_as_guest(f, conn);
         return;
     }
-    bool is_mute = f->server->is_stopping || l->is_zookeeper;
+    bool is_mute = f->server->is_stopping || front_is_for_zookeeper(l->kind);
     bool has_room = !f->server->is_stopping && front_has_room(f);
     if (!has_room && (is_mute || !front_clear_spare_place(f))) {
         front_count_refusal(f, l->address, peer);
-        if (l->is_zookeeper && !f->server->is_stopping) {
+        if (front_is_for_zookeeper(l->kind) && !f->server->is_stopping) {
             zk_port_note_full(f->zookeeper, peer);
         }
         refuse(f, conn, bytes_of_text(is_mute ? "" : RESP_TOO_MANY_CLIENTS));
@@ -103,7 +103,7 @@ static void on_accepted(struct env_listener *listener, struct env_conn *conn, co
         env_conn_keep_alive(conn, (uint32_t)server_settings(f->server)->keepalive_s);
     }
     /* kazoo polls the socket before each packet, so it overlooks a second one in a record. */
-    if (l->is_zookeeper && l->is_tls) {
+    if (l->kind == LISTEN_ZOOKEEPER_TLS) {
         tls_conn_separate_packets(conn);
     }
     struct connection *c = connection_accept(f, conn, peer, l);
@@ -114,66 +114,51 @@ static void on_accepted(struct env_listener *listener, struct env_conn *conn, co
     }
 }
 
-/* `wanted` has all but its port. */
-static enum status listen_at(struct front *f, struct front_listener wanted, struct error *error)
+enum status front_listen_at(struct env *env,
+                            struct tls *tls,
+                            const struct listen_addresses *addresses,
+                            struct front_listener model,
+                            struct front_listener *listeners,
+                            struct error *error)
 {
-    for (size_t i = 0; i < f->guest_listener_count; i++) {
-        if (f->listeners[i].address == wanted.address) {
-            return STATUS_OK;
+    const struct listen_row *row = &listen_table[model.kind];
+    enum tls_port use = model.kind == LISTEN_SENTINEL_TLS ? TLS_PORT_SENTINEL : TLS_PORT_CLIENTS;
+    struct bytes answer = bytes_of_text(front_is_for_zookeeper(model.kind) ? "" : RESP_NEEDS_TLS);
+    enum status s = STATUS_OK;
+    for (size_t i = 0; addresses->at[model.kind][i] != NULL && s == STATUS_OK; i++) {
+        struct front_listener *l = &listeners[i];
+        if (l->address == NULL) {
+            *l = model;
+            l->address = addresses->at[model.kind][i];
+            s = row->is_tls ? tls_listen(tls, use, l->address, &l->port, answer, error)
+                            : env_listen(env, l->address, &l->port, error);
+        }
+        /* The node logs its first plain address itself, once it has started. */
+        if (s == STATUS_OK && (model.kind != LISTEN_PLAIN || i > 0)) {
+            env_log(env, ENV_LEVEL_INFO, "listening %s at=%s", row->log_words, l->address);
         }
     }
-    ensure(f->listener_count < COUNT_OF(f->listeners));
-    struct front_listener *l = &f->listeners[f->listener_count++];
-    *l = wanted;
-    l->port = (struct env_listener){
-        .accepted = on_accepted,
-        .owner = f,
-        .allows_threads = true,
-        .outline = l->is_zookeeper ? NULL : resp_outline,
-    };
-    if (!l->is_tls) {
-        return env_listen(f->env, l->address, &l->port, error);
-    }
-    struct bytes answer = bytes_of_text(l->is_zookeeper ? "" : RESP_NEEDS_TLS);
-    tls_set_peer_address(f->options.tls, f->options.peer_address);
-    return tls_listen(f->options.tls, TLS_PORT_CLIENTS, l->address, &l->port, answer, error);
+    return s;
 }
 
+/* A guest opens only the two ordinary ports. The Sentinel ports are not the front's. */
 enum status front_listen(struct front *f, struct error *error)
 {
     const struct front_options *o = &f->options;
-    const struct {
-        const char *name;
-        const char *const *addresses;
-        struct front_listener wanted;
-    } kinds[] = {
-        {"also", o->is_plain_closed ? NULL : o->listen_also, {.is_tls = false}},
-        {"with TLS", o->listen_tls, {.is_tls = true}},
-        {"for Cluster clients", o->cluster.listen, {.topology = o->cluster.topology}},
-        {"for Cluster clients with TLS",
-         o->cluster_tls.listen,
-         {.topology = o->cluster_tls.topology, .is_tls = true}},
-        {"for ZooKeeper clients", o->zookeeper.listen, {.is_zookeeper = true}},
-        {"for ZooKeeper clients with TLS",
-         o->zookeeper.listen_tls,
-         {.is_zookeeper = true, .is_tls = true}},
-    };
-    enum status status = STATUS_OK;
-    if (!o->is_plain_closed) {
-        status = listen_at(f, (struct front_listener){.address = o->listen}, error);
+    size_t end = f->server != NULL ? COUNT_OF(f->listeners) : LISTEN_TLS + 1;
+    enum status s = STATUS_OK;
+    if (o->listen->at[LISTEN_TLS][0] != NULL) {
+        tls_set_peer_address(o->tls, o->peer_address);
     }
-    for (size_t i = 0; i < COUNT_OF(kinds) && status == STATUS_OK; i++) {
-        struct front_listener wanted = kinds[i].wanted;
-        for (const char *const *at = kinds[i].addresses; at != NULL && *at != NULL; at++) {
-            wanted.address = *at;
-            status = listen_at(f, wanted, error);
-            if (status != STATUS_OK) {
-                return status;
-            }
-            env_log(f->env, ENV_LEVEL_INFO, "listening %s at=%s", kinds[i].name, *at);
-        }
+    for (enum listen_kind k = 0; k < end && s == STATUS_OK; k++) {
+        struct front_listener model = {
+            .port = {.accepted = on_accepted, .owner = f, .allows_threads = true},
+            .kind = k,
+        };
+        model.port.outline = front_is_for_zookeeper(k) ? NULL : resp_outline;
+        s = front_listen_at(f->env, o->tls, o->listen, model, f->listeners[k], error);
     }
-    return status;
+    return s;
 }
 
 enum status front_open_as_guest(struct front *f,
@@ -184,7 +169,5 @@ enum status front_open_as_guest(struct front *f,
 {
     ensure(f->env == NULL);
     *f = (struct front){.env = env, .options = *options, .guest = guest};
-    enum status status = front_listen(f, error);
-    f->guest_listener_count = f->listener_count;
-    return status;
+    return front_listen(f, error);
 }

@@ -281,7 +281,7 @@ static void on_accepted(struct env_listener *listener, struct env_conn *conn, co
         .closed = on_closed,
     };
     struct sentinel_port *p = listener->owner;
-    const struct sentinel_listener *l = container_of(listener, struct sentinel_listener, port);
+    const struct front_listener *l = container_of(listener, struct front_listener, port);
     const char *local = conn->local != NULL ? conn->local : l->address;
     struct sentinel_connection *c = mem_alloc_zero(sizeof *c + strlen(local) + 1);
     c->port = p;
@@ -292,7 +292,7 @@ static void on_accepted(struct env_listener *listener, struct env_conn *conn, co
     client_init(&c->client, ++p->accepted, peer, c->local);
     client_log_out(&c->client, &p->acl);
     c->client.is_at_sentinel = true;
-    c->client.is_tls = l->is_tls;
+    c->client.is_tls = listen_table[l->kind].is_tls;
     c->client.certified_names = tls_conn_users(conn);
     c->client.created_us = env_now_us(p->env);
     resp_parser_init(&c->parser);
@@ -312,35 +312,6 @@ static void on_accepted(struct env_listener *listener, struct env_conn *conn, co
 }
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
-
-static enum status listen_at(struct sentinel_port *p,
-                             const struct sentinel_port_options *o,
-                             bool is_tls,
-                             struct error *error)
-{
-    struct bytes answer = bytes_of_text(RESP_NEEDS_TLS);
-    const char *const *at = is_tls ? o->listen_tls : o->listen;
-    for (; at != NULL && *at != NULL; at++) {
-        ensure(p->listener_count < COUNT_OF(p->listeners));
-        struct sentinel_listener *l = &p->listeners[p->listener_count++];
-        *l = (struct sentinel_listener){
-            .port = {.accepted = on_accepted, .owner = p, .own_files = o->files},
-            .address = *at,
-            .is_tls = is_tls,
-        };
-        enum status s = is_tls ? tls_listen(o->tls, TLS_PORT_SENTINEL, *at, &l->port, answer, error)
-                               : env_listen(p->env, *at, &l->port, error);
-        if (s != STATUS_OK) {
-            return s;
-        }
-        env_log(p->env,
-                ENV_LEVEL_INFO,
-                "listening as a Sentinel%s at=%s",
-                is_tls ? " with TLS" : "",
-                *at);
-    }
-    return STATUS_OK;
-}
 
 static uint32_t fit_clients(struct env *env, const struct sentinel_port_options *o)
 {
@@ -363,7 +334,7 @@ enum status sentinel_open_port(struct sentinel *s,
                                struct error *error)
 {
     static const struct pubsub_events events = {.deliver = on_deliver, .disconnect = on_gap};
-    if (options->listen == NULL && options->listen_tls == NULL) {
+    if (listen_either(options->listen, LISTEN_SENTINEL)[0] == NULL) {
         return STATUS_OK;
     }
     struct sentinel_port *p = s->port = mem_alloc_zero(sizeof *p);
@@ -389,8 +360,16 @@ enum status sentinel_open_port(struct sentinel *s,
         .hash_seed = env_random(p->env),
     });
     sentinel_port_init_facts(p);
-    enum status status = listen_at(p, options, false, error);
-    return status == STATUS_OK ? listen_at(p, options, true, error) : status;
+    enum status status = STATUS_OK;
+    for (unsigned i = 0; i < COUNT_OF(p->listeners) && status == STATUS_OK; i++) {
+        struct front_listener model = {
+            .port = {.accepted = on_accepted, .owner = p, .own_files = options->files},
+            .kind = LISTEN_SENTINEL + i,
+        };
+        status =
+            front_listen_at(p->env, options->tls, options->listen, model, p->listeners[i], error);
+    }
+    return status;
 }
 
 void sentinel_close_port(struct sentinel *s)

@@ -9,14 +9,9 @@
 
 #include "command/admin/clients.h"
 #include "gateway/session/failures.h"
+#include "ports/front/front.h"
 #include "ports/sentinel/internal.h"
 #include "security/acl/acl.h"
-
-struct sentinel_listener {
-    struct env_listener port;
-    const char *address;
-    bool is_tls;
-};
 
 struct sentinel_port {
     struct sentinel *sentinel;
@@ -24,9 +19,8 @@ struct sentinel_port {
     struct command_server facts;
     struct command_clients clients;
     struct acl acl;
-    struct client *caller; /* whose command runs, or NULL */
-    struct sentinel_listener listeners[2 * LIMIT_LISTEN_ADDRESSES];
-    size_t listener_count;
+    struct client *caller;                                      /* whose command runs, or NULL */
+    struct front_listener listeners[2][LIMIT_LISTEN_ADDRESSES]; /* without and with TLS */
     struct list connections;
     struct list dirty; /* connections that have work, in the order of their turns */
     struct env_timer again;

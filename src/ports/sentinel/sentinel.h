@@ -5,6 +5,7 @@
 #include "command/command.h"
 
 struct cluster;
+struct listen_addresses;
 struct sentinel;
 struct tls;
 
@@ -13,8 +14,7 @@ struct tls;
 
 /* All pointers are borrowed. */
 struct sentinel_port_options {
-    const char *const *listen; /* NULL-terminated, or NULL */
-    const char *const *listen_tls;
+    const struct listen_addresses *listen;
     struct tls *tls;
     const char *password; /* NULL or empty if there is none */
     uint32_t max_clients; /* 0 leaves only the limit of the files */

@@ -346,31 +346,17 @@ static enum status check_address(const char *option,
     return STATUS_OK;
 }
 
-static enum status check_list(const char *option,
-                              const struct address_list *list,
-                              struct error *error)
-{
-    enum status s = STATUS_OK;
-    for (uint32_t i = 0; i < list->count && s == STATUS_OK; i++) {
-        s = check_address(option, list->text[i], true, error);
-    }
-    return s;
-}
-
 static enum status check_addresses(const struct options *o, struct error *error)
 {
+    const char *peer = o->listen[LISTEN_PEERS].count == 0 ? o->peer : NULL;
     enum status s =
-        o->listen_peers.count > 0
-            ? check_list("--listen-peers", &o->listen_peers, error)
-            : check_address("--peer", o->peer, o->node.cluster != NULL || o->join.count > 0, error);
-    s = s == STATUS_OK ? check_list("--listen", &o->listen, error) : s;
-    s = s == STATUS_OK ? check_list("--listen-cluster-clients", &o->listen_cluster, error) : s;
-    s = s == STATUS_OK ? check_list("--listen-cluster-clients-tls", &o->listen_cluster_tls, error)
-                       : s;
-    s = s == STATUS_OK ? check_list("--listen-zookeeper", &o->listen_zookeeper, error) : s;
-    s = s == STATUS_OK ? check_list("--listen-zookeeper-tls", &o->listen_zookeeper_tls, error) : s;
-    s = s == STATUS_OK ? check_list("--listen-sentinel", &o->listen_sentinel, error) : s;
-    s = s == STATUS_OK ? check_list("--listen-sentinel-tls", &o->listen_sentinel_tls, error) : s;
+        check_address("--peer", peer, o->node.cluster != NULL || o->join.count > 0, error);
+    for (enum listen_kind k = 0; k < LISTEN_KIND_COUNT; k++) {
+        /* --tls-port has the hosts of --listen, so its warnings would be repetitions. */
+        for (uint32_t i = 0; k != LISTEN_TLS && i < o->listen[k].count && s == STATUS_OK; i++) {
+            s = check_address(listen_table[k].option, o->listen[k].text[i], true, error);
+        }
+    }
     return s == STATUS_OK ? check_address("--http", o->http, true, error) : s;
 }
 

@@ -129,20 +129,6 @@ static enum status open_mem(void *ctx,
     return STATUS_OK;
 }
 
-/* These are NULL-terminated lists. */
-struct addresses {
-    const char *listen[LIMIT_LISTEN_ADDRESSES + 1];
-    const char *listen_tls[LIMIT_LISTEN_ADDRESSES + 1];
-    const char *listen_cluster[LIMIT_LISTEN_ADDRESSES + 1];
-    const char *listen_cluster_tls[LIMIT_LISTEN_ADDRESSES + 1];
-    const char *listen_zookeeper[LIMIT_LISTEN_ADDRESSES + 1];
-    const char *listen_zookeeper_tls[LIMIT_LISTEN_ADDRESSES + 1];
-    const char *listen_sentinel[LIMIT_LISTEN_ADDRESSES + 1];
-    const char *listen_sentinel_tls[LIMIT_LISTEN_ADDRESSES + 1];
-    const char *listen_peers[LIMIT_LISTEN_ADDRESSES + 1];
-    const char *join[LIMIT_LISTEN_ADDRESSES + 1];
-};
-
 /* Returns out_texts, or NULL if the list is empty. */
 static const char *const *point_at(const struct address_list *list, const char **out_texts)
 {
@@ -153,28 +139,22 @@ static const char *const *point_at(const struct address_list *list, const char *
     return list->count > 0 ? out_texts : NULL;
 }
 
-static struct node_options node_options_of(const struct configuration *c, struct addresses *lists)
+static struct node_options node_options_of(const struct configuration *c, const char **join)
 {
     const struct options *options = &c->options;
     static const struct tls_reader tls_reader = {.read = tls_files_read};
-    (void)point_at(options->node.is_plain_closed ? &options->listen_tls : &options->listen,
-                   lists->listen);
+    struct listen_addresses listen = {0};
+    for (enum listen_kind k = 0; k < LISTEN_KIND_COUNT; k++) {
+        if (options_binds(options, k)) {
+            (void)point_at(&options->listen[k], listen.at[k]);
+        }
+    }
     bool is_mem = strcmp(options->store, OPTIONS_STORE_MEM) == 0;
     return (struct node_options){
         .config = options->node,
-        .listen = lists->listen[0],
-        .listen_also = &lists->listen[1],
-        .listen_tls = point_at(&options->listen_tls, lists->listen_tls),
-        .listen_cluster = point_at(&options->listen_cluster, lists->listen_cluster),
-        .listen_cluster_tls = point_at(&options->listen_cluster_tls, lists->listen_cluster_tls),
+        .listen = listen,
         .is_zookeeper_plain_closed = options->is_zookeeper_plain_closed,
-        .listen_zookeeper = point_at(&options->listen_zookeeper, lists->listen_zookeeper),
-        .listen_zookeeper_tls =
-            point_at(&options->listen_zookeeper_tls, lists->listen_zookeeper_tls),
-        .listen_sentinel = point_at(&options->listen_sentinel, lists->listen_sentinel),
-        .listen_sentinel_tls = point_at(&options->listen_sentinel_tls, lists->listen_sentinel_tls),
         .sentinel_requirepass = options->sentinel_requirepass,
-        .listen_peers = point_at(&options->listen_peers, lists->listen_peers),
         .tls = &options->tls,
         .tls_reader = &tls_reader,
         .settings = &c->settings,
@@ -186,7 +166,7 @@ static struct node_options node_options_of(const struct configuration *c, struct
         .config_file = c->file,
         .open_engine = is_mem ? open_mem : NULL,
         .is_store_volatile = is_mem,
-        .join = point_at(&options->join, lists->join),
+        .join = point_at(&options->join, join),
         .peer_listen = options->peer_listen[0] != '\0' ? options->peer_listen : NULL,
         .host = options->host_name,
         .is_split_on = options->split != NULL && strcmp(options->split, "on") == 0,
@@ -223,7 +203,7 @@ static bool keep_files(struct uv_env *env, const struct options *o, struct node_
                     UV_FILE_RESERVE + 2 * STORE_FILES_MIN);
         return false;
     }
-    unsigned addresses = o->listen_sentinel.count + o->listen_sentinel_tls.count;
+    unsigned addresses = o->listen[LISTEN_SENTINEL].count + o->listen[LISTEN_SENTINEL_TLS].count;
     if (addresses == 0) {
         return true;
     }
@@ -239,8 +219,8 @@ static bool keep_files(struct uv_env *env, const struct options *o, struct node_
 static int run_node(struct configuration *c, struct sibling *sibling, bool *out_starts_over)
 {
     const struct options *options = &c->options;
-    struct addresses lists;
-    struct node_options node_options = node_options_of(c, &lists);
+    const char *join[LIMIT_LISTEN_ADDRESSES + 1];
+    struct node_options node_options = node_options_of(c, join);
     struct program program = {.configuration = c,
                               .env = create_env(sibling),
                               .sibling = sibling,
@@ -317,17 +297,10 @@ static enum status try_listening(const struct options *options,
     struct uv_env *env = create_env(sibling);
     struct env_listener listener = {.accepted = never_accepted};
     enum status s = STATUS_OK;
-    const struct address_list *lists[] = {&options->listen,
-                                          &options->listen_tls,
-                                          &options->listen_cluster,
-                                          &options->listen_cluster_tls,
-                                          &options->listen_zookeeper,
-                                          &options->listen_zookeeper_tls,
-                                          &options->listen_sentinel,
-                                          &options->listen_sentinel_tls};
-    for (size_t k = options->node.is_plain_closed ? 1 : 0; k < COUNT_OF(lists); k++) {
-        for (uint32_t i = 0; i < lists[k]->count && s == STATUS_OK; i++) {
-            s = env_listen(uv_env_port(env), lists[k]->text[i], &listener, error);
+    for (enum listen_kind k = 0; k < LISTEN_PEERS; k++) {
+        const struct address_list *list = &options->listen[k];
+        for (uint32_t i = 0; options_binds(options, k) && i < list->count && s == STATUS_OK; i++) {
+            s = env_listen(uv_env_port(env), list->text[i], &listener, error);
         }
     }
     uv_env_destroy(env);

@@ -134,19 +134,9 @@ void own_names_find(const struct options *o, struct buf *out)
     for (size_t i = 0; i < COUNT_OF(texts); i++) {
         add_names(&n, texts[i]);
     }
-    const struct address_list *lists[] = {
-        &o->listen,
-        &o->listen_peers,
-        &o->listen_cluster,
-        &o->listen_cluster_tls,
-        &o->listen_sentinel,
-        &o->listen_sentinel_tls,
-        &o->listen_zookeeper,
-        &o->listen_zookeeper_tls,
-    };
-    for (size_t i = 0; i < COUNT_OF(lists); i++) {
-        for (uint32_t k = 0; k < lists[i]->count; k++) {
-            add_names(&n, lists[i]->text[k]);
+    for (enum listen_kind k = 0; k < LISTEN_KIND_COUNT; k++) {
+        for (uint32_t i = 0; k != LISTEN_TLS && i < o->listen[k].count; i++) {
+            add_names(&n, o->listen[k].text[i]);
         }
     }
     buf_append(out, "", 1);

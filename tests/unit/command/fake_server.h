@@ -86,10 +86,11 @@ static inline void fake_server_init(struct fake_server *f)
     *f = (struct fake_server){.settings = SETTINGS_DEFAULT, .resp = 2};
     fake_env_init(&f->env);
     acl_init(&f->acl, &f->env.base, &(struct acl_options){.cost = 1});
+    static const struct listen_addresses listen = {.at[LISTEN_PLAIN] = {"127.0.0.1:7379"}};
     f->admin = (struct command_admin){
         .acl = &f->acl,
         .settings = &f->settings,
-        .listen = "127.0.0.1:7379",
+        .listen = &listen,
         .data_dir = "/data/1",
         .wall_us = fake_wall_us,
         .acknowledged_replicas = fake_acknowledged,

@@ -102,7 +102,7 @@ static struct world *world_start_with(uint32_t groups)
     struct world *w = mem_alloc_zero(sizeof *w);
     const struct node_options options = {
         .config.data_dir = "d",
-        .listen = "a:2",
+        .listen.at[LISTEN_PLAIN][0] = "a:2",
         .peer_listen = "a:10002",
         .config.log_segment_bytes = 256 * KIB,
         .config.disk_reserve = KIB,

@@ -62,11 +62,10 @@ static inline enum status open_engine(void *ctx,
 /* The password may be NULL. */
 static inline struct world *world_start_at(const char *password, unsigned level)
 {
-    static const char *const listen[] = {WORLD_ADDRESS, NULL};
     const struct node_options options = {
         .config.data_dir = "d",
-        .listen = "a:1",
-        .listen_zookeeper = listen,
+        .listen.at[LISTEN_PLAIN][0] = "a:1",
+        .listen.at[LISTEN_ZOOKEEPER][0] = WORLD_ADDRESS,
         .config.log_segment_bytes = 64 * KIB,
         .config.disk_reserve = MIB,
         .open_engine = open_engine,

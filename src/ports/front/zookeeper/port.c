@@ -110,9 +110,11 @@ static void check_budget(const struct server *server, uint64_t packet_bytes_max)
     }
 }
 
-struct zk_port *zk_port_create(struct server *server, const struct zk_port_options *options)
+struct zk_port *zk_port_create(struct server *server,
+                               const struct listen_addresses *listen,
+                               const struct zk_port_options *options)
 {
-    if (options->listen == NULL && options->listen_tls == NULL) {
+    if (listen_either(listen, LISTEN_ZOOKEEPER)[0] == NULL) {
         return NULL;
     }
     struct zk_port *port = mem_alloc_zero(sizeof *port);
@@ -120,8 +122,7 @@ struct zk_port *zk_port_create(struct server *server, const struct zk_port_optio
     port->user = options->user;
     struct zk_timeouts usual = {LIMIT_ZOOKEEPER_TIMEOUT_MIN_MS, LIMIT_ZOOKEEPER_TIMEOUT_MAX_MS};
     port->timeouts = options->timeouts.max_ms != 0 ? options->timeouts : usual;
-    port->listen = options->listen;
-    port->listen_tls = options->listen_tls;
+    port->listen = listen;
     port->is_plain_closed = options->is_plain_closed;
     port->ensemble = options->ensemble;
     list_init(&port->newcomers);

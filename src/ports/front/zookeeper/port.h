@@ -2,6 +2,7 @@
 #ifndef FRONT_ZOOKEEPER_PORT_H
 #define FRONT_ZOOKEEPER_PORT_H
 
+#include "base/config/listen.h"
 #include "gateway/call/call.h"
 #include "gateway/session/server.h"
 #include "planning/doctor/failures.h"
@@ -18,8 +19,6 @@ struct zk_timeouts {
 
 /* All fields are borrowed. */
 struct zk_port_options {
-    const char *const *listen; /* NULL-terminated, or NULL */
-    const char *const *listen_tls;
     const char *user;    /* Connections have its rights without a login. NULL if there is none. */
     struct notify *feed; /* of the tree's changes */
     struct zk_ensemble *ensemble;
@@ -73,8 +72,7 @@ struct zk_port {
     struct zk_renewals renewals;
     struct list reports; /* see reports.c */
     struct buf scratch;
-    const char *const *listen;
-    const char *const *listen_tls;
+    const struct listen_addresses *listen;
     struct zk_ensemble *ensemble;
     struct list newcomers; /* struct zk_client, whose handshake or word waits */
     struct zk_traffic traffic;
@@ -89,7 +87,9 @@ struct zk_port {
 };
 
 /* Returns NULL if the options name no address. */
-struct zk_port *zk_port_create(struct server *server, const struct zk_port_options *options);
+struct zk_port *zk_port_create(struct server *server,
+                               const struct listen_addresses *listen,
+                               const struct zk_port_options *options);
 /* Only frees memory, after server_deinit. Accepts NULL. */
 void zk_port_destroy(struct zk_port *port);
 /* Ends the waits that an outage or a backlog has made too long. Call it several times a second. */

@@ -171,11 +171,11 @@ void zk_write_mntr(const struct zk_facts *f, struct buf *out)
 static int port_of(const struct zk_facts *f, bool is_tls)
 {
     const struct client *asker = &f->asker->connection->session.client;
-    const char *const *addresses = is_tls ? f->port->listen_tls : f->port->listen;
-    if (addresses == NULL) {
+    const char *first = f->port->listen->at[is_tls ? LISTEN_ZOOKEEPER_TLS : LISTEN_ZOOKEEPER][0];
+    if (first == NULL) {
         return -1;
     }
-    return (int)address_port(bytes_of_text(asker->is_tls == is_tls ? asker->local : addresses[0]));
+    return (int)address_port(bytes_of_text(asker->is_tls == is_tls ? asker->local : first));
 }
 
 /* There is no tick, but tools expect one. ZooKeeper's shortest timeout is two of them. */

@@ -68,8 +68,8 @@ TEST(defaults)
     char text[] = "--data d";
     CHECK_EQ(parse(text), STATUS_OK);
     CHECK_TEXT(options.node.data_dir, "d");
-    CHECK_EQ(options.listen.count, 1u);
-    CHECK_TEXT(options.listen.text[0], "127.0.0.1:7379");
+    CHECK_EQ(options.listen[LISTEN_PLAIN].count, 1u);
+    CHECK_TEXT(options.listen[LISTEN_PLAIN].text[0], "127.0.0.1:7379");
     CHECK_EQ(options.node.buffer_memory, 0u);
     CHECK(!options.insecure);
     CHECK(options.node.cluster == NULL);
@@ -157,8 +157,8 @@ TEST(all_options)
                   "--election-timeout 60000";
     CHECK_EQ(parse(text), STATUS_OK);
     CHECK_TEXT(options.node.data_dir, "/x/y");
-    CHECK_EQ(options.listen.count, 1u);
-    CHECK_TEXT(options.listen.text[0], "0.0.0.0:1");
+    CHECK_EQ(options.listen[LISTEN_PLAIN].count, 1u);
+    CHECK_TEXT(options.listen[LISTEN_PLAIN].text[0], "0.0.0.0:1");
     CHECK_EQ(options.node.buffer_memory, 64u * 1024u * 1024u);
     CHECK(options.insecure);
     CHECK_TEXT(options.node.cluster, "10.0.0.1:2,[fd00::2]:2,c:2");
@@ -178,10 +178,10 @@ TEST(listen_is_a_list)
     char text[] = "--data d --listen 127.0.0.1:1,[::1]:1 --listen 127.0.0.2:2,localhost:1 --listen "
                   "[::1]:1 --cluster 127.0.0.1:10001";
     CHECK_EQ(parse(text), STATUS_OK);
-    CHECK_EQ(options.listen.count, 3u);
-    CHECK_TEXT(options.listen.text[0], "127.0.0.1:1");
-    CHECK_TEXT(options.listen.text[1], "[::1]:1");
-    CHECK_TEXT(options.listen.text[2], "127.0.0.2:2");
+    CHECK_EQ(options.listen[LISTEN_PLAIN].count, 3u);
+    CHECK_TEXT(options.listen[LISTEN_PLAIN].text[0], "127.0.0.1:1");
+    CHECK_TEXT(options.listen[LISTEN_PLAIN].text[1], "[::1]:1");
+    CHECK_TEXT(options.listen[LISTEN_PLAIN].text[2], "127.0.0.2:2");
     CHECK_TEXT(options.peer_listen, "127.0.0.1:10001");
     CHECK(options.repeated == NULL);
 }

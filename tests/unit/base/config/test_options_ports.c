@@ -50,10 +50,10 @@ TEST(ports_replace_those_of_the_listen_addresses)
 {
     CHECK_TEXT(complaint_about("--listen 127.0.0.1:1,[::1]:1,[::1]:2 --port 5 --tls-port 6" FILES),
                NULL);
-    CHECK_EQ(options.listen.count, 2u);
-    CHECK_TEXT(options.listen.text[1], "[::1]:5");
-    CHECK_EQ(options.listen_tls.count, 2u);
-    CHECK_TEXT(options.listen_tls.text[1], "[::1]:6");
+    CHECK_EQ(options.listen[LISTEN_PLAIN].count, 2u);
+    CHECK_TEXT(options.listen[LISTEN_PLAIN].text[1], "[::1]:5");
+    CHECK_EQ(options.listen[LISTEN_TLS].count, 2u);
+    CHECK_TEXT(options.listen[LISTEN_TLS].text[1], "[::1]:6");
     CHECK_TEXT(options.peer_listen, "127.0.0.1:10005");
 }
 
@@ -62,8 +62,8 @@ TEST(without_a_plain_port_cluster_clients_get_tls)
     CHECK_TEXT(complaint_about("--port 0 --tls-port 1 --listen-cluster-clients [::1]:2 "
                                "--announce-cluster-port 3" FILES),
                NULL);
-    CHECK_EQ(options.listen_cluster.count, 0u);
-    CHECK_TEXT(options.listen_cluster_tls.text[0], "[::1]:2");
+    CHECK_EQ(options.listen[LISTEN_CLUSTER].count, 0u);
+    CHECK_TEXT(options.listen[LISTEN_CLUSTER_TLS].text[0], "[::1]:2");
     CHECK_EQ(options.node.announce_ports[ENDPOINT_CLUSTER_TLS], 3u);
 }
 
@@ -72,8 +72,8 @@ TEST(an_exposed_sentinel_port_needs_tls_but_no_password_of_its_own)
     CHECK_TEXT(complaint_about("--port 0 --tls-port 1 --tls-cluster yes --requirepass p "
                                "--listen-sentinel a:2 --announce-sentinel-port 3" FILES),
                NULL);
-    CHECK_EQ(options.listen_sentinel.count, 0u);
-    CHECK_TEXT(options.listen_sentinel_tls.text[0], "a:2");
+    CHECK_EQ(options.listen[LISTEN_SENTINEL].count, 0u);
+    CHECK_TEXT(options.listen[LISTEN_SENTINEL_TLS].text[0], "a:2");
     CHECK_EQ(options.node.announce_ports[ENDPOINT_SENTINEL_TLS], 3u);
 }
 
@@ -163,7 +163,7 @@ TEST(a_sibling_joins_the_first_and_has_its_host)
                NULL);
     options_become_sibling(&options, 2, 3);
     CHECK_TEXT(options.peer_listen, "a:132");
-    CHECK_TEXT(options.listen_peers.text[0], "[::]:232");
+    CHECK_TEXT(options.listen[LISTEN_PEERS].text[0], "[::]:232");
     CHECK_EQ(options.node.announce_ports[ENDPOINT_CLUSTER], 332u);
     CHECK_EQ(options.node.announce_ports[ENDPOINT_PLAIN], 400u);
     CHECK_TEXT(options.join.text[0], "a:100");

@@ -55,7 +55,7 @@ TEST(localhost_has_no_case)
 {
     CHECK_EQ(PARSE("--listen", "LOCALHOST:1,127.0.0.1:1", "--cluster", "a:1,LocalHost:10001"),
              STATUS_OK);
-    CHECK_EQ(options.listen.count, 1u);
+    CHECK_EQ(options.listen[LISTEN_PLAIN].count, 1u);
     CHECK_TEXT(options.peer_listen, "LocalHost:10001");
     CHECK_TEXT(options.host_name, "localhost");
     CHECK_EQ(options_check_founder(&options, &typed.error), STATUS_OK);

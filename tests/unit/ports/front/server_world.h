@@ -119,7 +119,8 @@ static inline void scene_start(struct scene *s)
     s->admin.settings = &s->settings;
     s->admin.acl = &s->server.acl;
     fake_txn_start(&s->txn);
-    struct front_options ports = {.listen = SCENE_ADDRESS};
+    static const struct listen_addresses listen = {.at[LISTEN_PLAIN] = {SCENE_ADDRESS}};
+    struct front_options ports = {.listen = &listen};
     struct server_options options = {.txn = &s->txn};
     struct command_server facts = {.admin = &s->admin};
     server_init(&s->server, &s->below.env.base, s->below.router, &s->below.stats, &options, &facts);
