@@ -3,8 +3,8 @@
 groups:
   - name: dougong
     rules:
-      # One node that is cut off misses majorities too, so all must agree. Nodes that cannot check a
-      # password give no metrics, so failed scrapes count as well.
+      # One node that is cut off misses majorities too, so all must agree. Nodes that are down give no
+      # metrics, so failed scrapes count as well.
       - alert: DougongMajorityLost
         expr: |
           min by (job) (dougong_cluster_groups_without_majority) > 0
