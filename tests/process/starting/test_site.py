@@ -13,13 +13,17 @@ from urllib.parse import unquote
 
 import helpers  # noqa: F401
 from browser import Page
-from lib import ROOT, check, check_eq, long, run
+from lib import ROOT, Skipped, check, check_eq, long, run
 
 WATCHDOG_SECONDS = 300
 RELEASED_PAGES = """addresses backup blocking choosing commands config-file configuration connecting
     containers disk-format django eviction guarantees install locks monitoring moving nodes
     notifications operations performance placement protocol pubsub python ring rules scripts streams
     tls transactions tutorial upgrades users zookeeper""".split()
+# Links to the manuals of these commits must go on working: 0.3.0, and the last before the floors.
+LINKED_COMMITS = "1b56f47d", "ecdec730"
+TOP_PAGES = "ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "README.md", "SECURITY.md"
+ID = re.compile(r' id="([^"]+)"')
 SCRATCH = tempfile.TemporaryDirectory()
 
 
@@ -79,6 +83,37 @@ def test_the_pages_of_the_last_release_lead_somewhere():
         page.do("goto", f"{url}placement.html")
         page.do("waitForURL", f"{url}operate/growing.html")
         page.wait_for("h1", "Growing")
+
+
+def git(*words):
+    done = subprocess.run(["git", *words], cwd=ROOT, capture_output=True, text=True)
+    if done.returncode != 0:
+        raise Skipped(f"the history is not here: {done.stderr}")
+    return done.stdout
+
+
+@functools.cache
+def anchors_of(text):
+    import markdown  # It comes with MkDocs, which only the long tier installs.
+
+    return set(ID.findall(markdown.markdown(text, extensions=["toc", "pymdownx.superfences"])))
+
+
+@long("docs/", "mkdocs.yml", "tools/build-site", *TOP_PAGES)
+def test_the_headings_of_earlier_manuals_lead_somewhere():
+    """Where a section has moved, an <a id="..."> beside a link to it keeps its old anchor."""
+    wanted, lost = set(), set()
+    for commit in LINKED_COMMITS:
+        for name in git("ls-tree", "-r", "--name-only", commit, "docs", *TOP_PAGES).split():
+            if name.endswith(".md"):
+                place = name.removeprefix("docs/") if "/" in name else f"source/{name}"
+                page = (site() / place.replace("README", "index")).with_suffix(".html")
+                kept = set(ID.findall(page.read_text() if page.exists() else ""))
+                anchors = anchors_of(git("show", f"{commit}:{name}"))
+                wanted |= {f"{name}#{anchor}" for anchor in anchors}
+                lost |= {f"{name}#{anchor}" for anchor in anchors - kept}
+    check("docs/internals/rules.md#log" in wanted, "the old headings were not found")
+    check_eq(sorted(lost), [], f"lost of {len(wanted)} headings")
 
 
 run(
