@@ -37,7 +37,7 @@ bool domains_admit(const struct domains *d,
                    uint32_t node,
                    const struct seats *seats,
                    uint32_t most);
-/* Returns the guards that bind so many copies. None do if some are only to be standbys. */
+/* Returns the guards that bind so many copies. None do if some are to be spare replicas. */
 static inline unsigned domains_guards_for(const struct domains *d, uint32_t copies)
 {
     return copies == map_copies(d->map) ? d->guards : 0;

@@ -229,7 +229,7 @@ static void set_wishes(struct planner *p, uint32_t number, const struct seats *h
     }
 }
 
-/* A standby that is still being filled would hold up the splits, and lose most of its copy then. */
+/* A spare replica that is being filled would hold up the splits, and then lose most of its rows. */
 static void give_up_standbys(struct map_group *group)
 {
     for (struct map_replica *r = group->replicas; r < group->replicas + group->count; r++) {

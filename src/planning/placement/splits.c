@@ -168,7 +168,7 @@ bool splits_are_ruled_out(const struct map *map, char out_text[SPLITS_TEXT_BYTES
     return true;
 }
 
-/* Standbys that come or go do not count, because a series does without them. */
+/* Spare replicas that come or go do not count, because a series does without them. */
 static bool are_votes_moving(const struct map *map)
 {
     for (const struct map_group *g = map->groups + 1; g < map->groups + map->group_count; g++) {
