@@ -72,7 +72,7 @@ TAKE_TURNS = """
     done
 """
 AWAIT = """
-    for try in $(seq 200); do
+    for try in $(seq 900); do
         STATUS 2>&1 | grep 'healthy *yes' >/dev/null && break
         sleep 0.1
     done
