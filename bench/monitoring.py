@@ -32,6 +32,7 @@ def console_periods(groups: int) -> dict[str, float]:
         **dict.fromkeys(["doctor", "nodes"], 1),
         **dict.fromkeys(["status", "events", "hotkeys"], 2),
         **dict.fromkeys(["slowlog", "transactions"], 5),
+        "holds": 3,
         "moves": max(1, groups * 0.002),
         "groups": max(2, groups * 0.01),
         "locks?count=200": max(3, groups * 0.06),

@@ -346,6 +346,7 @@ struct summary {
     uint64_t with_followed; /* runs with enough follower reads amid faults */
     uint64_t containing[RUN_CONTENT_COUNT];
     uint64_t fault_count[SIM_FAULT_COUNT];
+    uint64_t holds[HOLD_COUNT];
     uint64_t death_count[DEATH_COUNT];
     uint64_t step_count[STEP_COUNT];
 };
@@ -363,6 +364,9 @@ static void summary_add(struct summary *s, const struct run_result *r)
         return;
     }
     s->runs[r->kind]++;
+    for (enum hold h = 0; h < HOLD_COUNT; h++) {
+        s->holds[h] += r->holds[h];
+    }
     for (unsigned i = 0; i < SIM_FAULT_COUNT; i++) {
         s->fault_count[i] += r->fault_count[i];
     }
@@ -424,6 +428,10 @@ static void summary_print(const struct summary *s)
     (void)printf("\nfaults:");
     for (unsigned i = 0; i < SIM_FAULT_COUNT; i++) {
         (void)printf(" %s=%" PRIu64, sim_fault_name((enum sim_fault)i), s->fault_count[i]);
+    }
+    (void)printf("\nholds:");
+    for (enum hold h = 0; h < HOLD_COUNT; h++) {
+        (void)printf(" %s=%" PRIu64, hold_texts[h].name, s->holds[h]);
     }
     (void)printf("\nleast of %" PRIu64 " runs of several nodes with faults: virtual_s=%" PRIu64
                  " ops=%" PRIu64 " faults=%" PRIu64 " leader_changes=%" PRIu64

@@ -250,6 +250,7 @@ struct run_result {
     uint64_t heavy_write_us;      /* the longest small write meanwhile */
     bool contains[RUN_CONTENT_COUNT];
     uint64_t fault_count[SIM_FAULT_COUNT];
+    uint64_t holds[HOLD_COUNT];
     uint64_t death_count[DEATH_COUNT];
     uint64_t step_count[STEP_COUNT];
     uint64_t hash;

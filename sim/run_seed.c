@@ -571,6 +571,10 @@ static struct run_result run_result(const struct run *r)
     memcpy(result.step_count, r->steps.count, sizeof result.step_count);
     memcpy(result.failure, r->world.failure, sizeof result.failure);
     memcpy(result.death_count, r->deaths.count, sizeof result.death_count);
+    memcpy(result.holds, r->world.holds, sizeof result.holds);
+    for (unsigned i = 0; i < r->plan.nodes; i++) {
+        sim_env_add_holds(&r->nodes[i], result.holds);
+    }
     memcpy(result.fault_count, r->world.fault_count, sizeof result.fault_count);
     return result;
 }

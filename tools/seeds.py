@@ -80,6 +80,9 @@ PLANS = [
         quotas={
             "transactions": {"runs": 300},
             "deaths": {"*": 1},
+            "holds": dict.fromkeys(
+                ["log_sync", "log_backlog", "store_backlog", "handover", "client_memory"], 1
+            ),
             "runs with early commits": {"answered": 100},
             "runs with distances": {"long": 15, "*": 25},
             "large values": {"heavy": 1},
@@ -204,7 +207,10 @@ PLANS = [
             "src/gateway/txn/vote/window",
             "sim/clients/cache/",
         ],
-        quotas={"runs with evictions": {"evictions": 35, "upgraded": 1, "*": 3}},
+        quotas={
+            "runs with evictions": {"evictions": 35, "upgraded": 1, "*": 3},
+            "holds": {"eviction": 1, "vote_credit": 1},
+        },
     ),
     Plan(
         "combined",
@@ -245,6 +251,7 @@ PLANS = [
             "sim/clients/backlog/",
             "sim/plans/backlog.c",
         ],
+        quotas={"holds": {"pending_entries": 1, "link": 1, "key_locks": 1}},
     ),
     Plan(
         "clocks",
@@ -257,7 +264,7 @@ PLANS = [
             "src/shard/upkeep/rewind",
             "sim/faults/clocks",
         ],
-        quotas={"runs with clocks": {"minority": 40, "all_ahead": 8}},
+        quotas={"runs with clocks": {"minority": 40, "all_ahead": 8}, "holds": {"clock_doubt": 1}},
     ),
     Plan(
         "locks",
@@ -363,7 +370,11 @@ PLANS = [
     Plan("cuts", first(60), sample=1, checked=1, sources=["src/shard/txn/", "src/gateway/txn/"]),
     Plan("zones", first(40), sample=2, sources=["src/cluster/", "src/planning/placement/"]),
     Plan(
-        "joins", first(20), sample=1, sources=["src/shard/snapshot/", "src/replication/consensus/"]
+        "joins",
+        first(20),
+        sample=1,
+        sources=["src/shard/snapshot/", "src/replication/consensus/"],
+        quotas={"holds": {"snapshot": 1}},
     ),
     Plan(
         "volumes",

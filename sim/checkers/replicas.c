@@ -266,7 +266,7 @@ static void look_at_disk(struct watch *w, struct sim_env *e)
 
 static void look_at_reads(struct watch *w, struct sim_env *e)
 {
-    uint64_t now = node_reads_followed(e->node);
+    uint64_t now = node_stats(e->node)->reads_followed;
     if (now > w->followed_seen[e->index]) {
         w->followed_faults_last = faults_count(w->world);
         w->followed_faults_first =
@@ -301,7 +301,7 @@ static void look_at_node(struct watch *w, struct sim_env *e)
     }
     look_at_disk(w, e);
     look_at_reads(w, e);
-    uint64_t early = node_answered_early(e->node);
+    uint64_t early = node_stats(e->node)->requests_answered_early;
     tally_add(w->early, w->world, early - MIN(early, w->early_seen[e->index]));
     w->early_seen[e->index] = early;
 }

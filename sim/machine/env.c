@@ -567,6 +567,7 @@ static void end_process(struct sim_env *e, enum sim_crash kind)
     e->boot++;
     e->wake_tag++;
     e->wake_at_us = UINT64_MAX;
+    sim_env_add_holds(e, e->world->holds);
     e->place = SIM_PLACE_DESTROY;
     node_destroy(e->node);
     e->place = SIM_PLACE_OUTSIDE;

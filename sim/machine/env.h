@@ -238,6 +238,7 @@ void sim_env_init(struct sim_env *e,
                   struct sim_network *network,
                   unsigned index,
                   const struct sim_env_options *options);
+void sim_env_add_holds(const struct sim_env *e, uint64_t sums[HOLD_COUNT]);
 void sim_env_deinit(struct sim_env *e);
 
 /* Starts a node from the current contents of the disk. */

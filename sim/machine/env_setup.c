@@ -159,3 +159,10 @@ void sim_env_set_seeds(struct sim_env *e, enum sim_port port)
     }
     e->seeds[count] = NULL;
 }
+
+void sim_env_add_holds(const struct sim_env *e, uint64_t sums[HOLD_COUNT])
+{
+    for (enum hold h = 0; e->node != NULL && h < HOLD_COUNT; h++) {
+        sums[h] += node_stats(e->node)->holds[h];
+    }
+}

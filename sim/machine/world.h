@@ -11,6 +11,7 @@
 #include <stdint.h>
 
 #include "base/prng.h"
+#include "base/stat.h"
 #include "base/units.h"
 
 /* SIM_FAULT(name, text) lists every kind of fault. README.md describes them. */
@@ -85,7 +86,8 @@ struct world {
     uint64_t trace_hash;
     uint64_t events;
     uint64_t fault_count[SIM_FAULT_COUNT];
-    int64_t clock_least_ms; /* the furthest that any clock has been set back or ahead */
+    uint64_t holds[HOLD_COUNT]; /* of the nodes that have ended */
+    int64_t clock_least_ms;     /* the furthest that any clock has been set back or ahead */
     int64_t clock_most_ms;
     bool has_wrong_minority; /* Clocks have been wrong that those two do not count. */
     uint64_t time_right_us;  /* Commands that are sent from then on must meet the true time. */

@@ -4,8 +4,9 @@
  * its members understand and have recorded in DIR/node. Until the level rises, nothing unknown to
  * the lower level is logged, stored or sent, so each member can still go back to its earlier build.
  *
- * If you add a command number or a kind of row, record, entry or message, or change the effect of
- * an existing command, add a level here and check it before using the feature. Check:
+ * A release adds one level, so all new features take level 25 until that is released. If you add a
+ * command number or a kind of row, record, entry or message, or change the effect of an existing
+ * command, give that level a further name here, and check it before using the feature. Check:
  * - the group's level (shard_level) for anything that replicas must agree on,
  * - this node's level (DIR/node) for data that only this node reads,
  * - the other node's level (from its HELLO) for data sent to that node alone.
@@ -117,7 +118,12 @@ enum level {
     LEVEL_STANDBY_READS = 25,  /* A standby serves reads while it applies a large delta. */
     LEVEL_SHARED_HISTORY = 25, /* A busy group may use the history-size that others leave. */
     LEVEL_FEED_SCOPES = 25,    /* A position of the change feed names its reader's rights. */
+    LEVEL_HOLDS = 25,          /* Health reports count why writes have waited. */
     LEVEL_NEWEST = LEVEL_SWITCHOVER,
 };
+
+/* These are the levels of all releases. The Makefile, the tests and the simulator read them here.
+ */
+#define LEVELS_RELEASED 0, 8, 18, 24
 
 #endif

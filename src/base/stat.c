@@ -3,6 +3,12 @@
 #include "base/assert.h"
 #include "base/numbers.h"
 
+const struct hold_text hold_texts[HOLD_COUNT] = {
+#define PLACE(title)
+#define HOLD(id, name, guards, bound, release) {#name, release},
+#include "base/holds.def"
+};
+
 void stat_stage_add(struct stat_stage *s, uint64_t value_us)
 {
     unsigned bucket = value_us == 0 ? 0 : 64u - (unsigned)__builtin_clzll(value_us);

@@ -1,5 +1,6 @@
 /*
- * A node's counters and histograms, all declared in stat.def. Only the loop thread uses this data.
+ * A node's counters and histograms, all declared in stat.def and holds.def. Only the loop thread
+ * uses this data.
  */
 #ifndef BASE_STAT_H
 #define BASE_STAT_H
@@ -16,12 +17,26 @@ struct stat_stage {
     uint64_t buckets[STAT_BUCKETS];
 };
 
+enum hold {
+#define PLACE(title)
+#define HOLD(id, name, guards, bound, release) HOLD_##id,
+#include "base/holds.def"
+    HOLD_COUNT,
+    HOLD_NONE = HOLD_COUNT,
+};
+
+extern const struct hold_text {
+    const char *name;
+    const char *release;
+} hold_texts[HOLD_COUNT];
+
 struct stats {
 #define COUNTER(name, text) uint64_t name;
 #define STAGE(name, text) struct stat_stage name;
 #include "base/stat.def"
 #undef COUNTER
 #undef STAGE
+    uint64_t holds[HOLD_COUNT];
 };
 
 void stat_stage_add(struct stat_stage *s, uint64_t value_us);

@@ -196,9 +196,10 @@ struct command_server {
                      uint64_t count,
                      uint8_t resp,
                      struct buf *reply);
-    /* These write the replies to DOUGONG HEALTH and DOUGONG DOCTOR. */
+    /* These write the replies to DOUGONG HEALTH, DOCTOR and HOLDS. */
     void (*health)(void *owner, struct command_call *call);
     void (*doctor)(void *owner, struct command_call *call);
+    void (*holds)(void *owner, struct command_call *call);
     /* Answers a subcommand of SENTINEL (command/admin/sentinel.h). */
     enum command_result (*sentinel)(void *owner, struct command_call *call);
     /* Returns true while this level awaits an upgrade. NULL means that none ever does. */

@@ -399,6 +399,7 @@ static enum status start_server(struct node *node, struct error *error)
         .hot_keys = write_hot_keys,
         .health = node_write_checkup,
         .doctor = node_write_diagnosis,
+        .holds = node_write_holds,
         .sentinel = answer_as_sentinel,
         .lacks_level = lacks_level,
         .owner = node,

@@ -251,15 +251,12 @@ uint32_t node_number(const struct node *node);
 /* Returns the enum level that all nodes have confirmed and all local groups have reached. */
 uint32_t node_level(const struct node *node);
 /* All figures are zero before node_start. */
+const struct stats *node_stats(const struct node *node);
 void node_disk_stats(const struct node *node, struct node_disk_stats *out_stats);
 /* Returns true if the disk is so full that writes other than deletions are refused. */
 bool node_is_out_of_space(const struct node *node);
 /* Returns true if the disk is so full that even deletions are refused. */
 bool node_is_spent(const struct node *node);
-/* Returns the number of client reads that this node has answered as a follower. */
-uint64_t node_reads_followed(const struct node *node);
-/* Counts the writes that it has answered before their leaders (EARLY-5). */
-uint64_t node_answered_early(const struct node *node);
 /* Returns the node's waiters and queues (wait/waits.h). */
 const struct waits *node_waits(const struct node *node);
 

@@ -20,33 +20,32 @@ static uint64_t memory_below_router(const struct node *node)
 
 /*
  * The answer holds for all groups: in a cluster of one, a connection's writes to several groups
- * rely on landing in the same log batch (gateway/router/round.c).
+ * rely on landing in the same log batch (gateway/router/round.c). Whatever ends one of these holds
+ * is an event, and so brings another turn.
  */
-static bool may_propose(const struct node *node)
+static enum hold find_hold(const struct node *node)
 {
     if (node->cluster.clock.is_in_doubt) {
-        return false; /* The answers of other nodes, or a timer, trigger another turn. */
+        return HOLD_CLOCK_DOUBT;
     }
-    if (disk_gathers_writes(&node->disk)) {
-        return false; /* The end of the log's batch, or a timer, triggers another turn. */
+    if (node->disk.is_behind && !node->disk.admits_backup) {
+        return HOLD_STORE_BACKLOG;
     }
     if (log_pending_bytes(&node->log) >= disk_log_bytes_max(&node->disk)) {
-        reached("node: entries wait for the log");
-        return false; /* The log's next batch triggers another turn. */
+        return HOLD_LOG_BACKLOG;
     }
-    /* The end of a write-back or sync triggers another turn. */
-    return !node->disk.is_behind || node->disk.admits_backup;
+    return disk_gathers_writes(&node->disk) ? HOLD_LOG_SYNC : HOLD_NONE;
 }
 
 static void flush_shards(struct node *node)
 {
-    bool is_proposing = may_propose(node);
+    enum hold hold = find_hold(node);
     group_set_each(g, &node->held) {
         struct shard *shard = node->groups[g].shard;
-        if (is_proposing) {
+        if (hold == HOLD_NONE) {
             shard_flush(shard);
         } else {
-            shard_flush_reads(shard);
+            shard_flush_reads(shard, hold);
         }
     }
 }

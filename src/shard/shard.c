@@ -82,10 +82,11 @@ void shard_flush(struct shard *s)
     shard_end_turn(s);
 }
 
-void shard_flush_reads(struct shard *s)
+void shard_flush_reads(struct shard *s, enum hold hold)
 {
     runahead_flush(s);
     script_queue_flush(s);
+    shard_count_hold(s, hold);
     shard_end_turn(s);
 }
 

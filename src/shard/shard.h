@@ -407,8 +407,8 @@ struct shard_load shard_take_load(struct shard *s);
 
 /* Proposes the gathered writes and resets the reply budget. Call it at the end of a turn. */
 void shard_flush(struct shard *s);
-/* Replaces shard_flush while the log is busy: it resets the reply budget but proposes nothing. */
-void shard_flush_reads(struct shard *s);
+/* Replaces shard_flush during a hold: it resets the reply budget but proposes nothing. */
+void shard_flush_reads(struct shard *s, enum hold hold);
 /* Returns by how much group time has run ahead of this time, or 0 if that is within the usual. */
 uint64_t shard_time_ahead_ms(const struct shard *s, uint64_t time_ms);
 /* Has a leader set group time back if it is ahead of this cluster time. Call it in each turn. */

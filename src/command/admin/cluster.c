@@ -24,6 +24,7 @@
 static enum command_result report_run(struct command_call *call);
 static enum command_result health_run(struct command_call *call);
 static enum command_result doctor_run(struct command_call *call);
+static enum command_result holds_run(struct command_call *call);
 static enum command_result slowlog_run(struct command_call *call);
 static enum command_result shards_own_run(struct command_call *call);
 static enum command_result map_swap_run(struct command_call *call);
@@ -71,6 +72,8 @@ static const char *const help_lines[] = {
     "    Return who this node is, and whether the cluster is healthy.",
     "DOCTOR",
     "    Ask all nodes, and return what is wrong, why, and what mends it.",
+    "HOLDS",
+    "    Ask all nodes how often writes have waited, and for what.",
     "HEALTH",
     "    Return the nodes' health reports in binary, for `dougong doctor`.",
     "NODES",
@@ -151,6 +154,7 @@ static const struct command dougong_subcommands[] = {
                     0,
                     "Tells what is wrong with the cluster, and what mends it"),
     DOUGONG_CHECKUP("health", health_run, 0, "Returns the map and the health reports of all nodes"),
+    DOUGONG_CHECKUP("holds", holds_run, 0, "Tells how often writes have waited, and for what"),
     DOUGONG_ROW("nodes",
                 COMMAND_CLUSTER_NODES,
                 "O(N) where N is the number of groups",
@@ -464,6 +468,12 @@ static enum command_result health_run(struct command_call *call)
 static enum command_result doctor_run(struct command_call *call)
 {
     call->server->doctor(call->server->owner, call);
+    return COMMAND_DONE;
+}
+
+static enum command_result holds_run(struct command_call *call)
+{
+    call->server->holds(call->server->owner, call);
     return COMMAND_DONE;
 }
 

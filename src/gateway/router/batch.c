@@ -114,6 +114,7 @@ void router_wait_for_leader(struct router *r, struct router_batch *b)
         batch_release(r, b);
         return;
     }
+    r->stats->holds[HOLD_RETRY] += subrequest_of(b->subrequests.next)->is_write;
     b->is_full = false;
     b->state = BATCH_STATE_WAITING;
     list_remove(&b->link);

@@ -88,7 +88,7 @@ static bool may_go(const struct router *r, const struct choice *c, const struct 
     const struct route *route = q->subrequest->route;
     if (q->subrequest->is_write) {
         return !slot_set_has(&c->no_writes, q->slot) &&
-               router_window_room(route, TRACK_DATA) > route->chosen &&
+               router_free_sequences(route, TRACK_DATA) > route->chosen &&
                !router_window_holds(q->subrequest);
     }
     return !slot_set_has(&c->no_reads, q->slot) && router_is_ready_for_span(r, route);

@@ -475,7 +475,7 @@ struct list *router_place_in_queue(const struct router_request *request);
 void router_pipeline_changed(struct router *r, struct router_pipeline *pipeline);
 void router_pipeline_start(struct router *r, struct router_pipeline *pipeline);
 /* Returns how many more writes the window of sequences allows in that track. */
-uint64_t router_window_room(const struct route *route, enum track track);
+uint64_t router_free_sequences(const struct route *route, enum track track);
 void router_start_subrequest(struct router_batch *b, struct router_subrequest *t);
 /* Returns a request to the front of its queue, to restart or take its next step next turn. */
 void router_put_back(struct router *r, struct router_request *request);

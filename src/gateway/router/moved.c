@@ -126,7 +126,7 @@ static void divide_part(struct router *r, struct router_subrequest *t)
     }
     for (uint32_t slot = border; slot < t->slot_end;
          slot = slots->ranges[slots->owners[slot]].end) {
-        if (router_window_room(&r->routes[slots->owners[slot]], TRACK_DATA) == 0) {
+        if (router_free_sequences(&r->routes[slots->owners[slot]], TRACK_DATA) == 0) {
             t->batch->is_turned_away = true;
             return;
         }

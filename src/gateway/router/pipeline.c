@@ -75,7 +75,7 @@ uint64_t router_acked_watermark(const struct route *route)
 }
 
 /* A sequence at the acked watermark plus CLIENT_SESSION_WINDOW would never execute. */
-uint64_t router_window_room(const struct route *route, enum track track)
+uint64_t router_free_sequences(const struct route *route, enum track track)
 {
     uint64_t used = route->sequence_last - router_acked_watermark(route);
     uint64_t most =
@@ -253,7 +253,7 @@ void router_pipeline_start(struct router *r, struct router_pipeline *pipeline)
         pass_to_owner(r, first_of(pipeline));
         break;
     case ROUND_BLOCKED:
-        reached("router: window of sequences full");
+        r->stats->holds[round.hold]++;
         list_append(&round.full->window_blocked, &pipeline->dirty_link);
         break;
     case ROUND_FAN_OUT:

@@ -233,8 +233,8 @@ static void take(struct run *run)
 /* Returns true if the group's window has a sequence for this write, after those of the run. */
 static bool has_sequence(const struct router_subrequest *t)
 {
-    return router_window_room(t->route, TRACK_DATA) > t->route->chosen ||
-           router_window_room(t->route, router_track_of(t->request)) > t->route->chosen;
+    return router_free_sequences(t->route, TRACK_DATA) > t->route->chosen ||
+           router_free_sequences(t->route, router_track_of(t->request)) > t->route->chosen;
 }
 
 /* A write that has to wait would be overtaken by a later one to another group (ROUTER-13). */
@@ -282,7 +282,7 @@ static uint32_t count_places(const struct run *run)
     const struct router_request *q = run->next;
     struct shard *shard = run->first->route->where->shard;
     if (shard == NULL || q->pipeline->is_paused ||
-        router_window_room(run->first->route, TRACK_DATA) <=
+        router_free_sequences(run->first->route, TRACK_DATA) <=
             run->first->route->chosen + ROUTER_PLACED_MAX) {
         return 0;
     }
@@ -409,6 +409,7 @@ enum round_kind round_choose(struct router *r, struct router_pipeline *pipeline,
     for (const struct router_subrequest *t = first->subrequest; t != NULL; t = t->next_part) {
         if (t->is_write && (!has_sequence(t) || router_window_holds(t))) {
             out->full = t->route;
+            out->hold = has_sequence(t) ? HOLD_GROUP_WINDOW : HOLD_SEQUENCE_WINDOW;
             return ROUND_BLOCKED;
         }
     }

@@ -38,6 +38,7 @@ struct round {
     uint32_t speculative;  /* SPAN: So many of them come behind the first change of group. */
     uint32_t writes;       /* BY_KEY: So many are writes, and the others form a SPAN. */
     struct route *full;    /* BLOCKED: This group has no free sequence, or its window is full. */
+    enum hold hold;        /* which window of that route is full */
     uint32_t replaced;     /* COMBINED: The requests would take so many other rounds. */
     uint32_t votes;        /* COMBINED: So many of them write in several groups. */
     struct work_size size; /* COMBINED, JOINED */

@@ -157,6 +157,7 @@ bool router_admit_round(struct router *r, struct router_pipeline *pipeline, uint
         return true;
     }
     if (r->window.flight >= window_of(r, &r->window)) {
+        r->stats->holds[HOLD_TRANSACTION_WINDOW]++;
         list_append(&r->window_blocked, &pipeline->dirty_link);
         pipeline->bytes_max = WINDOW_BYTES_MIN;
         return false;
@@ -202,7 +203,7 @@ static struct router_subrequest *next_write(const struct router_batch *b)
     bool fits = t != NULL && t->route == b->route && router_is_plain(t) && router_is_windowed(t) &&
                 b->route->window.flight + t->command.size <= CONTINUED_BYTES_MAX &&
                 (b->state == BATCH_STATE_LOCAL || (t->memory != NULL) == b->is_large);
-    return fits && !has_no_room(t) && router_window_room(b->route, TRACK_DATA) > 0 &&
+    return fits && !has_no_room(t) && router_free_sequences(b->route, TRACK_DATA) > 0 &&
                    list_is_empty(&b->route->window_blocked) && b->items < RUN_ITEMS_MAX
                ? t
                : NULL;

@@ -13,7 +13,7 @@ static bool postpone(struct session *session)
     if (session->client.is_monitor || session->is_inquiry) {
         return false;
     }
-    reached("server: command held by a pause");
+    session->server->stats->holds[HOLD_CLIENT_PAUSE]++;
     session_wait_begin(session, AWAIT_PAUSE, NULL);
     return true;
 }

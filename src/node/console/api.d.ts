@@ -12,6 +12,14 @@ interface Replies {
   slowlog: SlowCommand[];
   transactions: Transaction[];
   events: ClusterEvent[];
+  holds: Hold[];
+}
+
+interface Hold {
+  node: number;
+  cause: string;
+  count: number;
+  until: string;
 }
 
 interface Diagnosis {

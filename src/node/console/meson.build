@@ -7,6 +7,7 @@ console_page = custom_target(
         'page/errors.js',
         'page/format.js',
         'page/history.js',
+        'page/holds.js',
         'page/icon.svg',
         'page/index.html',
         'page/nodes.js',

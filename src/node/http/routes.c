@@ -12,6 +12,7 @@ static const struct route routes[] = {
     {"/api/moves", .words = {"DOUGONG", "MOVES"}},
     {"/api/transactions", .words = {"DOUGONG", "TRANSACTIONS"}},
     {"/api/doctor", .words = {"DOUGONG", "DOCTOR"}, .is_doctor = true},
+    {"/api/holds", .words = {"DOUGONG", "HOLDS"}},
     {"/api/events", .words = {"DOUGONG", "EVENTS"}},
     {"/api/hotkeys", .words = {"HOTKEYS"}, .shows_keys = true},
     {"/api/slowlog", .words = {"DOUGONG", "SLOWLOG"}, .shows_keys = true},

@@ -288,6 +288,8 @@ void node_report_health(void *owner, struct buf *out)
     h.figures[HEALTH_IS_UNREACHABLE] = c->reachability.is_unreachable;
     h.figures[HEALTH_MISPLACED_GROUPS] = cluster_misplaced_groups(c);
     h.figures[HEALTH_IS_NON_VOTING] = c->options.is_non_voting;
+    h.has_holds = c->level >= LEVEL_HOLDS;
+    memcpy(h.holds, node->stats.holds, sizeof h.holds);
     note_machine(node, h.figures);
     note_clients(node, &h);
     note_failures(node, &h);
@@ -385,5 +387,13 @@ void node_write_diagnosis(void *owner, struct command_call *call)
     diagnosis_init(&diagnosis, &checkup);
     diagnosis_write(&diagnosis, call->resp, call->reply);
     diagnosis_deinit(&diagnosis);
+    checkup_deinit(&checkup);
+}
+
+void node_write_holds(void *owner, struct command_call *call)
+{
+    struct checkup checkup;
+    take_checkup(owner, call, &checkup);
+    checkup_write_holds(&checkup, call->resp, call->reply);
     checkup_deinit(&checkup);
 }

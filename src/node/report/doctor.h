@@ -6,8 +6,9 @@
 
 /* This implements catalog_options.health, whose owner is the node's struct cluster. */
 void node_report_health(void *owner, struct buf *out);
-/* These implement command_server.health and .doctor. */
+/* These implement command_server.health, .doctor and .holds. */
 void node_write_checkup(void *owner, struct command_call *call);
 void node_write_diagnosis(void *owner, struct command_call *call);
+void node_write_holds(void *owner, struct command_call *call);
 
 #endif

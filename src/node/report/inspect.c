@@ -166,16 +166,6 @@ void node_each_txn(const struct node *node,
     }
 }
 
-uint64_t node_answered_early(const struct node *node)
-{
-    return node->stats.requests_answered_early;
-}
-
-uint64_t node_reads_followed(const struct node *node)
-{
-    return node->stats.reads_followed;
-}
-
 uint64_t node_group_hash(const struct node *node, uint32_t number)
 {
     ensure(number < node_groups(node) && node->groups[number].shard != NULL);
@@ -203,6 +193,11 @@ bool node_is_out_of_space(const struct node *node)
 bool node_is_spent(const struct node *node)
 {
     return disk_is_spent(&node->disk);
+}
+
+const struct stats *node_stats(const struct node *node)
+{
+    return &node->stats;
 }
 
 void node_disk_stats(const struct node *node, struct node_disk_stats *out_stats)

@@ -63,6 +63,13 @@ void lines_stages(const struct readings *r, struct buf *out)
     stats_each_stage(&r->node->stats, write_stage, out);
 }
 
+void lines_holds(const struct readings *r, struct buf *out)
+{
+    for (enum hold h = 0; h < HOLD_COUNT; h++) {
+        buf_printf(out, "hold_%s:%" PRIu64 "\r\n", hold_texts[h].name, r->node->stats.holds[h]);
+    }
+}
+
 void lines_errors(const struct readings *r, struct buf *out)
 {
     const struct error_counts *errors = &r->node->server.errors;

@@ -52,6 +52,14 @@ void series_stages(const struct readings *r, struct exposition *e)
     stats_each_stage(&r->node->stats, write_stage, e);
 }
 
+void series_holds(const struct readings *r, struct exposition *e)
+{
+    for (enum hold h = 0; h < HOLD_COUNT; h++) {
+        exposition_label(e, "cause", hold_texts[h].name);
+        exposition_value(e, r->node->stats.holds[h]);
+    }
+}
+
 static struct exposition *of_command(struct exposition *e, const struct command_stat *stat)
 {
     exposition_label(e, "command", command_name(stat->command).text);

@@ -12,6 +12,7 @@ void series_identity(const struct readings *r, struct exposition *e);
 void series_backup(const struct readings *r, struct exposition *e);
 void series_certificate(const struct readings *r, struct exposition *e);
 void series_stages(const struct readings *r, struct exposition *e);
+void series_holds(const struct readings *r, struct exposition *e);
 void series_calls(const struct readings *r, struct exposition *e);
 void series_failures(const struct readings *r, struct exposition *e);
 void series_rejections(const struct readings *r, struct exposition *e);

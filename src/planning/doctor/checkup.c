@@ -2,6 +2,7 @@
 
 #include "base/codec.h"
 #include "base/mem.h"
+#include "base/protocol/resp_writer.h"
 
 void checkup_deinit(struct checkup *c)
 {
@@ -94,4 +95,26 @@ struct map *checkup_read(struct bytes bytes, struct checkup *out)
     }
     out->map = map;
     return map;
+}
+
+void checkup_write_holds(const struct checkup *c, int resp, struct buf *reply)
+{
+    struct buf rows = buf_empty(BUF_UNBOUNDED);
+    size_t count = 0;
+    for (uint32_t n = 1; n <= LIMIT_NODES; n++) {
+        const struct health *report = c->nodes[n].health;
+        for (enum hold h = 0; report != NULL && h < HOLD_COUNT; h++) {
+            if (report->holds[h] > 0) {
+                resp_write_map(&rows, resp, 4);
+                resp_field_count(&rows, "node", n);
+                resp_field_text(&rows, "cause", hold_texts[h].name);
+                resp_field_count(&rows, "count", report->holds[h]);
+                resp_field_text(&rows, "until", hold_texts[h].release);
+                count++;
+            }
+        }
+    }
+    resp_write_array(reply, count);
+    buf_append_bytes(reply, buf_bytes(&rows));
+    buf_deinit(&rows);
 }

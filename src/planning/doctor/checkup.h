@@ -41,5 +41,7 @@ bool checkup_endpoint(const struct map *map,
 void checkup_write(const struct checkup *c, struct buf *out);
 /* Returns the checkup's map, which the caller destroys, or NULL if the bytes are malformed. */
 struct map *checkup_read(struct bytes bytes, struct checkup *out);
+/* This is the reply to DOUGONG HOLDS. */
+void checkup_write_holds(const struct checkup *c, int resp, struct buf *reply);
 
 #endif

@@ -54,7 +54,7 @@ static void write_failures(const struct health *h, struct buf *out)
             buf_append_sized(&section, s->last.reason);
         }
     }
-    if (section.size > 0 || h->zookeeper_user.size > 0) {
+    if (section.size > 0 || h->zookeeper_user.size > 0 || h->has_holds) {
         buf_append_sized(out, buf_bytes(&section));
     }
     buf_deinit(&section);
@@ -71,8 +71,11 @@ void health_write(const struct health *h, struct buf *out)
     buf_append_sized(out, h->replicas);
     buf_append_sized(out, h->links);
     write_failures(h, out);
-    if (h->zookeeper_user.size > 0) {
+    if (h->zookeeper_user.size > 0 || h->has_holds) {
         buf_append_sized(out, h->zookeeper_user);
+    }
+    if (h->has_holds) {
+        write_numbers(h->holds, HOLD_COUNT, out);
     }
 }
 
@@ -131,6 +134,8 @@ enum status health_read(struct bytes bytes, struct health *out)
     out->links = d.rest.size > 0 ? decode_records(&d, LINK_BYTES, LIMIT_NODES) : d.rest;
     decode_failures(&d, out);
     out->zookeeper_user = d.rest.size > 0 ? decode_records(&d, 1, LIMIT_USER_NAME_BYTES) : d.rest;
+    out->has_holds = d.rest.size > 0;
+    decode_numbers(out->has_holds ? &d : &(struct decoder){0}, out->holds, HOLD_COUNT);
     decoder_require(&d, out->figures[HEALTH_NODE] >= 1 && out->figures[HEALTH_NODE] <= LIMIT_NODES);
     return d.has_failed ? STATUS_MALFORMED : STATUS_OK;
 }

@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "base/config/listen.h"
 #include "base/endpoint.h"
+#include "base/stat.h"
 #include "base/status.h"
 #include "planning/doctor/failures.h"
 
@@ -145,6 +146,8 @@ struct health {
     struct bytes links;    /* health_link records, for the nodes from 1 on */
     struct failure_summary failures[FAILURE_CAUSE_COUNT];
     struct bytes zookeeper_user; /* empty without a lockout, or if the asker may not see it */
+    uint64_t holds[HOLD_COUNT];
+    bool has_holds;
 };
 
 /* This is what the reporter knows of a node, which may be itself. */

@@ -157,9 +157,21 @@ bool connection_has_work(const struct connection *c)
     return can_send || (connection_has_unrun_input(c) && can_take_more(c));
 }
 
+/* Counts why a connection stops. A session that is not ready has reasons of its own. */
+static void count_hold(struct connection *c, bool is_stopped)
+{
+    bool was_held = c->is_held;
+    c->is_held = is_stopped && session_is_ready(&c->session) && !can_take_more(c);
+    if (c->is_held && !was_held) {
+        enum hold own = connection_has_its_share(c) ? HOLD_CONNECTION_SHARE : HOLD_UNREAD_REPLIES;
+        c->front->server->stats->holds[is_ready(c) ? HOLD_CLIENT_MEMORY : own]++;
+    }
+}
+
 void connection_pause_or_resume(struct connection *c)
 {
     bool must_pause = connection_has_unrun_input(c) || !can_take_more(c);
+    count_hold(c, must_pause);
     must_pause = must_pause && !connection_may_read_ahead(c);
     if ((c->is_sending && (must_pause || c->is_evicted)) ||
         (must_pause && session_is_blocked(&c->session))) {

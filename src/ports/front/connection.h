@@ -36,6 +36,7 @@ struct connection {
     bool is_bulk;        /* It had BULK_BYTES of unanswered input when that was last counted. */
     bool has_charges;    /* Some of its input may be charged to a reserve. */
     bool is_in_pipeline; /* there was more input behind the last command */
+    bool is_held;        /* A hold of the front lets it begin no command. */
     bool is_paused;      /* the socket is not read */
     bool is_sending;     /* env_conn_write returned false: wait for drained() */
     bool is_stuck;       /* the client reads nothing, perhaps until it has written everything */

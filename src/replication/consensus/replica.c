@@ -587,15 +587,18 @@ uint64_t replica_pending_bytes(const struct replica *r)
     return r->pending_bytes;
 }
 
-bool replica_has_room(struct replica *r, uint64_t bytes)
+enum hold replica_find_hold(struct replica *r, uint64_t bytes)
 {
-    if (r->is_full || r->is_held || replica_is_transferring(r)) {
-        return false;
+    if (r->is_full) {
+        return HOLD_STORE_BACKLOG;
+    }
+    if (r->is_held || replica_is_transferring(r)) {
+        return r->is_held ? HOLD_SNAPSHOT : HOLD_HANDOVER;
     }
     if (replica_has_one_voter(r)) {
-        return true; /* No voter can lag, and all groups propose in the same turn (node_turn.c). */
+        return HOLD_NONE; /* No voter can lag, and all groups must propose in the same turn. */
     }
-    return log_has_room(r, bytes) && replica_links_have_room(r, bytes);
+    return log_has_room(r, bytes) ? replica_find_flow_hold(r, bytes) : HOLD_LOG_BACKLOG;
 }
 
 void replica_config(const struct replica *r, struct engine_config *out_config)

@@ -182,7 +182,7 @@ uint64_t replica_pinned_bytes_max(const struct replica *r);
 void replica_shed_payloads(struct replica *r);
 /* Returns the size of the entries that are being fetched or logged, or that wait for apply. */
 uint64_t replica_arriving_bytes(struct replica *r);
-/* While proposals are held, replica_has_room is false. */
+/* While proposals are held, replica_find_hold returns HOLD_SNAPSHOT. */
 void replica_hold_proposals(struct replica *r, bool is_held);
 /* Returns the index from which on the entries are in memory with their payloads. */
 uint64_t replica_first_payload(const struct replica *r);
@@ -273,7 +273,7 @@ MUST_CHECK bool replica_force(struct replica *r, uint64_t term, struct bytes ent
 
 /*
  * Transfers leadership to that replica as soon as it has the whole log. Nothing is proposed until
- * the transfer succeeds or times out (replica_has_room). Returns false if this replica does not
+ * the transfer succeeds or times out (HOLD_HANDOVER). Returns false if this replica does not
  * lead, a transfer is in progress, or the target is not a voter.
  */
 bool replica_transfer(struct replica *r, uint64_t replica_id);
@@ -375,8 +375,8 @@ uint64_t replica_memory(const struct replica *r);
 /* These return the number and the payload bytes of the entries that are not applied yet. */
 uint64_t replica_pending_count(const struct replica *r);
 uint64_t replica_pending_bytes(const struct replica *r);
-/* Returns true if an entry of this size may be proposed without building up a long backlog. */
-bool replica_has_room(struct replica *r, uint64_t bytes);
+/* Returns why an entry of this size has to wait before it is proposed, or HOLD_NONE. */
+enum hold replica_find_hold(struct replica *r, uint64_t bytes);
 /* Returns true if an entry that must not wait for a backlog may be proposed all the same. */
 bool replica_has_spare_room(const struct replica *r, uint64_t bytes);
 /* Returns the last index that may be applied now (LOG-3), or 0 during an install. */

@@ -437,8 +437,8 @@ void replica_replay_deinit(struct replica *r);
 
 /* Sends as much of the engine's append as the follower's link takes, and heartbeats when due. */
 void replica_send_append(struct replica *r, const struct engine_message *offer);
-/* Returns true if a new entry of this size would leave for a majority at once (FLOW-3). */
-bool replica_links_have_room(struct replica *r, uint64_t bytes);
+/* Returns HOLD_NONE if a new entry of this size would leave for a majority at once (FLOW-3). */
+enum hold replica_find_flow_hold(struct replica *r, uint64_t bytes);
 /* Returns the position in r->followers, or follower_count. */
 unsigned replica_find_follower(const struct replica *r, uint64_t id);
 

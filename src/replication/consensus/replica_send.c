@@ -193,16 +193,16 @@ bool replica_has_spare_room(const struct replica *r, uint64_t bytes)
            replica_pending_count(r) < SPARE_ENTRIES_MAX && r->pending_bytes < SPARE_BYTES_MAX;
 }
 
-bool replica_links_have_room(struct replica *r, uint64_t bytes)
+enum hold replica_find_flow_hold(struct replica *r, uint64_t bytes)
 {
     uint64_t count_max =
         PENDING_ENTRIES_MIN + (uint64_t)PENDING_ENTRIES_PER_MS * r->round.majority_ms;
     if (r->entry_last - r->index_applied >= MIN(count_max, PENDING_ENTRIES_MAX) ||
         r->pending_bytes >= PENDING_BYTES_MAX) {
-        return false;
+        return HOLD_PENDING_ENTRIES;
     }
     if (r->pending_bytes + bytes <= SMALL_BYTES || r->role != ENGINE_LEADER) {
-        return true;
+        return HOLD_NONE;
     }
     struct engine_config config;
     engine_config(r->engine, &config);
@@ -212,7 +212,8 @@ bool replica_links_have_room(struct replica *r, uint64_t bytes)
         has_room[i] =
             config.members[i].is_voter && (id == r->options.id || takes_next_entry(r, id));
     }
-    return engine_config_agreed(&config, has_room) != 0 && !awaits_straggler(r, &config);
+    bool leaves = engine_config_agreed(&config, has_room) != 0 && !awaits_straggler(r, &config);
+    return leaves ? HOLD_NONE : HOLD_LINK;
 }
 
 /* ---- entries --------------------------------------------------------------------------------- */

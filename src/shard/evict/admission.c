@@ -194,7 +194,7 @@ void admission_submit(struct shard *s, struct shard_request *r)
     } else if (a->waiting_bytes >= ADMISSION_BYTES_MAX) {
         r->done(r, SHARD_REFUSED);
     } else {
-        reached("evict: a write waits for room");
+        s->stats->holds[HOLD_EVICTION]++;
         s->stats->room_waits++;
         r->write.ticket = s->script_ticket;
         a->waiting_bytes += r->bytes.size;

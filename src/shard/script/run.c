@@ -409,6 +409,7 @@ static bool has_room(struct run *r, const struct command_call *call)
     struct shard *s = r->batch->shard;
     uint64_t bytes = command_growth(call->command, call->args, call->arg_count);
     if (bytes > 0 && r->added_bytes == 0 && admission_holds_script(s, r->job->ticket, bytes)) {
+        s->stats->holds[HOLD_EVICTION]++;
         s->stats->room_waits++;
         r->job->awaited_bytes = bytes;
         return stop(r, STOP_BUSY);

@@ -591,7 +591,7 @@ bool lock_queue_write(struct shard *s, struct shard_request *r, struct shard_com
         admission_refuse(s);
         return true;
     }
-    reached("shard: a write waits for a lock");
+    s->stats->holds[HOLD_KEY_LOCKS]++;
     enqueue_write(s, r, c);
     return true;
 }

@@ -50,6 +50,7 @@ void sequence_queue_submit(struct shard *s, struct shard_request *r)
         r->done(r, SHARD_REFUSED);
     } else {
         reached("sequence: an EXECUTE waits for its predecessor");
+        s->stats->holds[HOLD_KEY_LOCKS]++;
         list_append(&q->waiting, &r->link);
         q->count++;
     }

@@ -82,9 +82,20 @@ static struct proposal *filling(struct shard *s, size_t size, uint64_t rows_byte
     return p;
 }
 
-static bool has_room(const struct shard *s, uint64_t proposal, uint64_t bytes)
+static enum hold find_hold(const struct shard *s, uint64_t proposal, uint64_t bytes)
 {
-    return replica_has_room(s->replica, bytes) && runahead_has_room(s, proposal);
+    enum hold hold = replica_find_hold(s->replica, bytes);
+    return hold != HOLD_NONE || runahead_has_room(s, proposal) ? hold : HOLD_RUNAHEAD;
+}
+
+void shard_count_hold(struct shard *s, enum hold hold)
+{
+    _Static_assert(HOLD_COUNT <= 32, "a proposal has a bit for each hold");
+    if (!list_is_empty(&s->proposals.gathered)) {
+        struct proposal *p = proposal_of(s->proposals.gathered.next);
+        s->stats->holds[hold] += (p->holds >> hold & 1u) == 0;
+        p->holds |= 1u << hold;
+    }
 }
 
 static bool allows_passing(const struct shard *s)
@@ -122,7 +133,7 @@ static struct proposal *passing(struct shard *s, size_t size)
     uint64_t number = MAX(all->sent, all->applied) + 1;
     struct list *at = all->gathered.next;
     if (at == &all->gathered || !proposal_of(at)->is_urgent) {
-        all->is_stuck = !has_room(s, number, all->gathered_bytes + size);
+        all->is_stuck = find_hold(s, number, all->gathered_bytes + size) != HOLD_NONE;
     }
     for (; at != &all->gathered; at = at->next) {
         struct proposal *next = proposal_of(at);
@@ -402,27 +413,28 @@ static bool propose(struct shard *s, struct proposal *p, bool rewinds)
 }
 
 /* One urgent entry at a time may exceed the window, so a flood of them is still bounded. */
-static bool may_propose(struct shard *s, const struct proposal *p)
+static enum hold admit(struct shard *s, const struct proposal *p)
 {
     struct proposals *all = &s->proposals;
     if (p->has_barrier && all->data > all->applied) {
-        reached("shard: a barrier waits for the data before it");
         all->is_stuck = true;
-        return false;
+        return HOLD_BARRIER;
     }
-    all->is_stuck = !has_room(s, p->number, size_of(p));
+    enum hold hold = find_hold(s, p->number, size_of(p));
+    all->is_stuck = hold != HOLD_NONE;
     if (all->is_stuck && p->is_urgent && all->spare <= shard_coordinated_proposal(s) &&
         replica_has_spare_room(s->replica, size_of(p))) {
         all->spare = p->number;
-        return true;
+        return HOLD_NONE;
     }
-    return !all->is_stuck;
+    return hold;
 }
 
 bool shard_propose(struct shard *s)
 {
     enum rewind_step rewind = shard_rewind_step(s);
     if (rewind == REWIND_DRAINING) {
+        shard_count_hold(s, HOLD_BARRIER);
         return true;
     }
     while (!list_is_empty(&s->proposals.gathered)) {
@@ -430,8 +442,9 @@ bool shard_propose(struct shard *s)
         if (contenders_delay(s, p)) {
             return true;
         }
-        if (!may_propose(s, p)) {
-            reached("shard: entry waits for the window");
+        enum hold hold = admit(s, p);
+        if (hold != HOLD_NONE) {
+            shard_count_hold(s, hold);
             return true;
         }
         if (!propose(s, p, rewind == REWIND_NOW && list_is_empty(&s->proposals.proposed))) {

@@ -30,6 +30,7 @@ struct proposal {
     uint64_t admitted;
     uint64_t leaving;
     uint64_t guessed; /* They take so much more of the window, to be safe. */
+    uint32_t holds;   /* It has a bit for each hold that has made it wait. */
     bool is_closed;   /* It takes no further command. */
     /* These keep coordination commands from waiting for data (AHEAD-6, AHEAD-7). */
     bool is_urgent; /* Invariant: so are all gathered proposals before it. */
@@ -87,6 +88,8 @@ uint64_t shard_gather_outcomes(struct shard *s, struct bytes outcomes, uint64_t 
 void shard_hurry_gathered(struct shard *s);
 /* Ends all writes of a list without a reply. */
 void shard_fail_writes(struct list *writes, enum shard_verdict verdict);
+/* Counts that the next entry waits, if there is one. Each entry counts once for each cause. */
+void shard_count_hold(struct shard *s, enum hold hold);
 /* Proposes what the window has room for. A node that does not lead refuses, and returns false. */
 MUST_CHECK bool shard_propose(struct shard *s);
 /* Ends all writes, because leadership has changed. */

@@ -94,6 +94,24 @@ def check_markup_stays_text(page: Page, node: Member) -> None:
     check_eq(page.count("#locks button:focus"), 1, "the focus after some polls")
 
 
+def check_holds_show(page: Page, node: Member) -> None:
+    """The page belongs to another node."""
+
+    def is_counted() -> bool:
+        with node.client() as client:
+            client.pipeline([("CLIENT", "PAUSE", 50, "WRITE"), ("SET", "held", 1)])
+        return any(row["cause"] == "client_pause" for row in node.table("HOLDS"))
+
+    wait_until(is_counted, PATIENCE_SECONDS, "a write waits for a pause")
+    (row,) = (row for row in node.table("HOLDS") if row["cause"] == "client_pause")
+    check_eq(row["node"], node.number, "the node that has held the write")
+    check_says(node.call("INFO", "holds").decode(), f"hold_client_pause:{row['count']}\r")
+    metric = f'dougong_holds_total{{cause="client_pause"}} {row["count"]}\n'
+    check_says(node.call("DOUGONG", "METRICS").decode(), metric)
+    pass_time(page, 3500)
+    check_says(page.text("#holds"), "client_pause", "the pause ends")
+
+
 def check_layout(page: Page) -> None:
     for width in 320, 390, 500, 768, 1060, 1280:
         page.do("setViewportSize", {"width": width, "height": 800})
@@ -119,6 +137,7 @@ def test_names_stay_text_and_a_killed_node_shows() -> None:
         page.do("setExtraHTTPHeaders", {"Authorization": f"Basic {login}"})
         open_with_stopped_clock(page, url)
         check_markup_stays_text(page, second)
+        check_holds_show(page, second)
         check_eq([r for r in page.do("requests") if not r.startswith(url)], [], "other hosts")
 
         third.kill()

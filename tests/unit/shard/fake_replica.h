@@ -190,10 +190,10 @@ uint64_t replica_pending_bytes(const struct replica *r)
     return r->pending_bytes;
 }
 
-bool replica_has_room(struct replica *r, uint64_t bytes)
+enum hold replica_find_hold(struct replica *r, uint64_t bytes)
 {
     (void)bytes;
-    return !r->is_full;
+    return r->is_full ? HOLD_PENDING_ENTRIES : HOLD_NONE;
 }
 
 bool replica_has_spare_room(const struct replica *r, uint64_t bytes)

@@ -285,6 +285,7 @@ TEST(a_barrier_stays_out_of_the_log_until_the_backlog_is_gone)
     uint64_t barrier = shard_gather_level(here->shard, LEVEL_NEWEST);
     wait_ms(SOON_MS);
     CHECK(shard_may_delay(here->shard));
+    CHECK_EQ(here->stats.holds[HOLD_BARRIER], 1);
     check_reply(soon(&a, "a", of_holder(LOCK_RELEASE, token, 0)), ":1\r\n");
     catch_up();
     CHECK(here->shard->proposals.applied >= barrier);
@@ -463,6 +464,7 @@ TEST(a_long_run_of_znodes_is_not_proposed_at_once)
     }
     world_turn(here);
     CHECK_EQ(here->replica.index_last, before + 4);
+    CHECK_EQ(here->stats.holds[HOLD_RUNAHEAD], 1);
     end_flood();
 }
 

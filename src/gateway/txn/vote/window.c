@@ -182,7 +182,7 @@ bool window_acquire(struct txn *t, uint64_t bytes, void (*resume)(struct txn *t)
         window_release(&earlier);
         return true;
     }
-    reached("evict: a vote waits for the window");
+    t->m->stats->holds[HOLD_VOTE_CREDIT]++;
     t->m->stats->room_waits++;
     return false;
 }

@@ -2,6 +2,7 @@
 
 import { find, note, patch } from "./dom.js";
 import { record } from "./history.js";
+import { holdsView } from "./holds.js";
 import { nodesView } from "./nodes.js";
 import { plotsView } from "./plots.js";
 import { groupAfterKey, groupToward, ringView } from "./ring.js";
@@ -117,6 +118,7 @@ panel("locks", sources.locks, locksView, sources.lock, selection);
 panel("hotkeys", sources.hotkeys, hotKeysView);
 panel("slowlog", sources.slowlog, slowlogView);
 panel("events", sources.events, eventsView);
+panel("holds", sources.holds, holdsView);
 panel("transactions", sources.transactions, transactionsView);
 
 document.addEventListener("click", onClick);

@@ -27,6 +27,7 @@ export const sources = {
   groups: new Source(() => "groups", every(2000, 10)),
   moves: new Source(() => "moves", every(1000, 2)),
   events: new Source(() => "events", every(2000)),
+  holds: new Source(() => "holds", every(3000)),
   hotkeys: new Source(() => "hotkeys", every(2000)),
   slowlog: new Source(() => "slowlog", every(5000)),
   transactions: new Source(() => "transactions", every(5000)),

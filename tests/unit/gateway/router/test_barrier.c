@@ -210,3 +210,27 @@ TEST(what_may_be_held_is_not_joined)
         world_stop(&w);
     }
 }
+
+TEST(a_large_barrier_waits_for_another_at_a_distance)
+{
+    struct world w;
+    struct barrier b[2] = {0};
+    world_start(&w);
+    w.env.base.round_trip_ms = 70;
+    for (unsigned i = 0; i < COUNT_OF(b); i++) {
+        b[i].world = &w;
+        b[i].request = (struct router_request){.pipeline = &w.pipelines[i],
+                                               .barrier_bytes = MIB,
+                                               .done = on_barrier};
+        router_submit_barrier(w.router, &b[i].request);
+    }
+    turn(&w);
+    CHECK(b[0].is_up && !b[1].is_up);
+    CHECK_EQ(w.stats.holds[HOLD_TRANSACTION_WINDOW], 1);
+    router_end_barrier(w.router, &b[0].request);
+    turn(&w);
+    CHECK(b[1].is_up);
+    router_end_barrier(w.router, &b[1].request);
+    fake_env_forget(&w.env);
+    world_stop(&w);
+}

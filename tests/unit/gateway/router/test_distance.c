@@ -39,6 +39,7 @@ TEST(writes_continue_a_run_until_it_fails)
     refused(&w, 2, 1, 0, 3);
     send(&w, &a[2], "set c 3");
     CHECK_EVENTS(&w, "to 3: t2 g2 set c 1 #1/0, set c 2 #2/0\n");
+    CHECK_EQ(w.stats.holds[HOLD_RETRY], 1);
     done(&w, 3, 2, 0, "+OK\r\n");
     done(&w, 3, 2, 1, "+OK\r\n");
     turn(&w);
@@ -148,6 +149,7 @@ TEST(writes_behind_a_long_timeout_time_out_together)
         submit_bulk(&w, &a[i], i % PIPELINES);
     }
     turn(&w);
+    CHECK(w.stats.holds[HOLD_GROUP_WINDOW] > 0);
     advance(&w, router_request_timeout_ms(w.router) + SECOND_MS);
     CHECK(w.answered > 0 && w.answered < PIPELINES);
     advance(&w, router_request_timeout_ms(w.router) + SECOND_MS);

@@ -348,6 +348,7 @@ TEST(window_holds_back)
     fake_env_forget(&w.env);
     turn(&w);
     CHECK_EVENTS(&w, "");
+    CHECK_EQ(w.stats.holds[HOLD_SEQUENCE_WINDOW], 1);
     done(&w, 2, 2, 0, ":1\r\n"); /* not the oldest: the watermark stays */
     turn(&w);
     CHECK_EVENTS(&w, "done incr c: :1\n");

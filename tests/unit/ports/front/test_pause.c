@@ -16,6 +16,7 @@ TEST(pause_of_writes_holds_them_and_what_is_behind)
     CHECK_SAYS(&b, "GET b\r\n", "+OK\r\n");
     CHECK_SAYS(&b, "PING 1\r\nSET b 1\r\nPING 2\r\n", "$1\r\n1\r\n");
     CHECK_SAYS(&b, "PING 3\r\n", "");
+    CHECK_EQ(s.below.stats.holds[HOLD_CLIENT_PAUSE], 1);
     CHECK_SAYS(&a, "PING\r\n", "+PONG\r\n");
     CHECK_EVENTS(&s.below, "here g1 get b\n");
     pass(&s, 999);

@@ -62,6 +62,7 @@ TEST(all_is_read_though_no_reply_is_taken)
     caller_start(&a, &s);
     write_without_reading(&a, 1000);
     CHECK(last_connection(&s)->is_paused); /* it may be about to read */
+    CHECK_EQ(s.below.stats.holds[HOLD_UNREAD_REPLIES], 1);
     wait_until_stuck(&s);
     CHECK_EQ(env_conn_unsent(a.conn), 0u);
     env_conn_resume(a.conn);
@@ -390,6 +391,7 @@ TEST(bulk_writers_share_a_part_of_the_budget)
     for (unsigned i = 0; i < 2; i++) {
         const struct connection *c = write_much(&callers[i], &s);
         CHECK_EQ(c->session.input_bytes, BULK_WINDOW_BYTES_MIN / (i + 1));
+        CHECK_EQ(s.below.stats.holds[HOLD_CONNECTION_SHARE], i + 1);
         CHECK(c->is_paused);
         s.server.env->round_trip_ms = 70;
         CHECK(!connection_has_its_share(c));

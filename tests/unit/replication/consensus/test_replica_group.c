@@ -226,18 +226,18 @@ TEST(window_grows_full_and_empty)
     struct world *w = world_with_leader(&leader);
     w->is_cut[leader->number] = true;
     unsigned count = 0;
-    while (replica_has_room(leader->replica, KIB)) {
+    while (replica_find_hold(leader->replica, KIB) == HOLD_NONE) {
         CHECK(propose(leader, "0123456789") > 0);
         CHECK(count++ < 1000);
     }
     CHECK(count > 10);
     CHECK_EQ(replica_pending_bytes(leader->replica), (uint64_t)count * 10);
     node_sync(leader);
-    CHECK(!replica_has_room(leader->replica, KIB)); /* durable here is not enough */
+    CHECK(replica_find_hold(leader->replica, KIB) != HOLD_NONE); /* durable here is not enough */
     packets_drop_all(w);
     w->is_cut[leader->number] = false;
     world_calm(w);
-    CHECK(replica_has_room(leader->replica, KIB));
+    CHECK(replica_find_hold(leader->replica, KIB) == HOLD_NONE);
     CHECK_EQ(replica_pending_bytes(leader->replica), 0u);
     world_destroy(w);
 }
@@ -475,12 +475,12 @@ TEST(no_room_while_the_log_is_behind)
     struct node *leader = NULL;
     struct world *w = world_with_leader(&leader);
     leader->replica->log_bytes_max = 1 * KIB;
-    CHECK(replica_has_room(leader->replica, KIB));
+    CHECK(replica_find_hold(leader->replica, KIB) == HOLD_NONE);
     uint8_t data[2 * KIB] = {0};
     CHECK(replica_propose(leader->replica, bytes_of(data, sizeof data), NULL) > 0);
-    CHECK(!replica_has_room(leader->replica, KIB));
+    CHECK(replica_find_hold(leader->replica, KIB) != HOLD_NONE);
     node_sync(leader);
-    CHECK(replica_has_room(leader->replica, KIB));
+    CHECK(replica_find_hold(leader->replica, KIB) == HOLD_NONE);
     world_destroy(w);
 }
 
@@ -493,8 +493,8 @@ TEST(small_entries_do_not_wait_for_large_ones_of_other_groups)
         w->nodes[i].replica->log_bytes_max = MIB;
         log_expect(&w->nodes[i].log, 2 * MIB);
     }
-    CHECK(!replica_has_room(leader->replica, MIB));
-    CHECK(replica_has_room(leader->replica, KIB));
+    CHECK(replica_find_hold(leader->replica, MIB) != HOLD_NONE);
+    CHECK(replica_find_hold(leader->replica, KIB) == HOLD_NONE);
     uint64_t index = propose(leader, "x");
     CHECK(index > 0);
     world_calm(w);
@@ -516,7 +516,7 @@ TEST(follower_with_a_slow_disk_is_not_flooded)
     slow->replica->log_bytes_max = 64 * KIB;
     uint8_t data[4 * KIB] = {0};
     for (unsigned i = 0; i < 500; i++) {
-        if (replica_has_room(leader->replica, KIB)) {
+        if (replica_find_hold(leader->replica, KIB) == HOLD_NONE) {
             CHECK(replica_propose(leader->replica, bytes_of(data, sizeof data), NULL) > 0);
         }
         if (i % 8 == 0) {
@@ -606,7 +606,7 @@ TEST(leader_hands_over_when_the_other_one_has_all)
     CHECK(replica_transfer(old->replica, next->number));
     CHECK(!replica_transfer(old->replica, next->number));
     CHECK(replica_is_transferring(old->replica));
-    CHECK(!replica_has_room(old->replica, 1));
+    CHECK(replica_find_hold(old->replica, 1) != HOLD_NONE);
     CHECK_EQ(propose(old, "b"), 0u);
     CHECK_EQ(count_sent(w, old->number, next->number, ENGINE_TIMEOUT_NOW), 0u);
     world_settle(w);
@@ -641,7 +641,7 @@ static void check_given_up(bool has_all)
         world_settle(w);
     }
     CHECK(!replica_is_transferring(leader->replica));
-    CHECK(replica_has_room(leader->replica, 1));
+    CHECK(replica_find_hold(leader->replica, 1) == HOLD_NONE);
     CHECK(propose(leader, "b") > 0);
     CHECK_EQ(leader->leadership_calls, 1u);
     world_destroy(w);

@@ -397,7 +397,7 @@ static void random_step(struct chaos *c)
     }
     if (replica_is_leader(n->replica) && prng_chance(&c->prng, 200)) {
         (void)snprintf(text, sizeof text, "%u", ++c->proposed);
-        CHECK(propose(n, text) > 0 || !replica_has_room(n->replica, KIB));
+        CHECK(propose(n, text) > 0 || replica_find_hold(n->replica, KIB) != HOLD_NONE);
     }
     if (prng_chance(&c->prng, replica_is_leader(n->replica) ? 200 : 50)) {
         begin_read(c, n);

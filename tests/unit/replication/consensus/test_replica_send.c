@@ -176,12 +176,12 @@ TEST(a_queue_of_other_groups_holds_back_large_writes_for_a_while)
 {
     begin(1);
     leader->peers.queued_bytes = 512 * KIB;
-    CHECK(!replica_has_room(leader->replica, VALUE_BYTES));
-    CHECK(replica_has_room(leader->replica, KIB));
+    CHECK(replica_find_hold(leader->replica, VALUE_BYTES) != HOLD_NONE);
+    CHECK(replica_find_hold(leader->replica, KIB) == HOLD_NONE);
     propose_values(1, KIB);
     CHECK_EQ(payload_bytes, KIB);
     unsigned ms = 0;
-    for (; !replica_has_room(leader->replica, VALUE_BYTES); ms += HEARTBEAT_MS) {
+    for (; replica_find_hold(leader->replica, VALUE_BYTES) != HOLD_NONE; ms += HEARTBEAT_MS) {
         CHECK(ms < 1000);
         pass_holding(PEER_COPY, HEARTBEAT_MS);
     }
@@ -197,7 +197,7 @@ TEST(a_silent_follower_gets_one_flight_and_holds_nobody)
     begin(1);
     w->is_cut[slow->number] = true;
     for (unsigned i = 0; i < 180; i++) {
-        CHECK(replica_has_room(leader->replica, VALUE_BYTES));
+        CHECK(replica_find_hold(leader->replica, VALUE_BYTES) == HOLD_NONE);
         propose_values(1, VALUE_BYTES);
         world_settle(w);
     }
@@ -218,9 +218,9 @@ TEST(a_joint_configuration_needs_room_in_both_sets)
     config.members[third->number - 1].side = ENGINE_OUTGOING;
     replica_settle(r, engine_change(r->engine, replica_now_ms(r), &config, &index));
     world_calm(w);
-    CHECK(index > 0 && replica_has_room(r, VALUE_BYTES));
+    CHECK(index > 0 && replica_find_hold(r, VALUE_BYTES) == HOLD_NONE);
     w->is_cut[slow->number] = true;
-    for (unsigned mib = 0; replica_has_room(r, MIB / 2); mib++) {
+    for (unsigned mib = 0; replica_find_hold(r, MIB / 2) == HOLD_NONE; mib++) {
         CHECK(mib < 18);
         propose_values(8, MIB / 8);
         world_settle(w);
@@ -263,7 +263,7 @@ TEST(a_far_majority_has_many_entries_in_flight)
 {
     begin(70);
     for (unsigned i = 0; i < 1000; i++) {
-        CHECK(replica_has_room(leader->replica, 100));
+        CHECK(replica_find_hold(leader->replica, 100) == HOLD_NONE);
         propose_values(1, 100);
     }
     CHECK_EQ(payload_bytes, 100000u);

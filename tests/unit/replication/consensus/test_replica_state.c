@@ -650,13 +650,13 @@ TEST(full_disk_takes_no_entries)
     CHECK_EQ(replica_applied(leader->replica), index); /* by the third */
     CHECK_EQ(replica_leader(follower->replica), leader->number);
     replica_set_full(leader->replica, true);
-    CHECK(!replica_has_room(leader->replica, KIB));
+    CHECK(replica_find_hold(leader->replica, KIB) != HOLD_NONE);
     CHECK_EQ(propose(leader, "b"), 0u);
     world_calm(w);
     CHECK(replica_is_leader(leader->replica)); /* reads go on */
     replica_set_full(leader->replica, false);
     replica_set_full(follower->replica, false);
-    CHECK(replica_has_room(leader->replica, KIB));
+    CHECK(replica_find_hold(leader->replica, KIB) == HOLD_NONE);
     CHECK_EQ(propose(leader, "c"), index + 1);
     check_equal(w, follower, leader);
     world_destroy(w);
