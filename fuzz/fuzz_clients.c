@@ -66,7 +66,8 @@ static void take_step(struct world *w, struct caller *c, unsigned step, struct b
         enum status s = channels_received(channels, MESSAGE_CLIENTS, PEER, bytes);
         ensure(s == STATUS_OK || s == STATUS_MALFORMED);
     } else if (step == STEP_QUESTION) {
-        server_answer_poll(&w->node->server, PEER, bytes, &out);
+        struct peer_question q = {.node = PEER, .about = bytes, .text = &out};
+        (void)server_answer_poll(&w->node->server, &q);
     } else if (step == STEP_ANSWER) {
         answer(&w->node->server, bytes);
     } else if (step == STEP_RECONNECT) {

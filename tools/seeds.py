@@ -89,7 +89,12 @@ PLANS = [
             **{f"runs with {x}": {"*": 100} for x in ["pages", "sets", "scripts", "waiters"]},
         },
     ),
-    Plan("", first(8, SCRIPTS), sample=1, sources=["src/command/sandbox/", "src/gateway/catalog/"]),
+    Plan(
+        "",
+        first(8, SCRIPTS),
+        sample=1,
+        sources=["src/command/sandbox/", "src/gateway/scripts/", "src/gateway/routine/"],
+    ),
     Plan("", first(6, TLS), sample=1, sources=["src/security/tls/"]),
     Plan("deals", first(15), sample=1, sources=["src/gateway/txn/"]),
     Plan("gateways", first(10), sample=1, sources=["src/gateway/txn/"]),
@@ -183,7 +188,7 @@ PLANS = [
         checked=1,
         sources=[
             "src/program/backup/",
-            "src/gateway/catalog/standby",
+            "src/gateway/backups/standby",
             "src/model/keyspace/history",
             "src/model/keyspace/overlay",
             "src/shard/standby/",
@@ -283,7 +288,7 @@ PLANS = [
         sample=2,
         quick=first(2),
         checked=4,
-        sources=["src/security/acl/", "src/gateway/catalog/"],
+        sources=["src/security/acl/", "src/gateway/users/"],
         quotas={"runs with users": {"*": 50}},
     ),
     Plan(
@@ -427,7 +432,8 @@ PLANS = [
         sources=[
             "src/planning/recovery/",
             "src/cluster/",
-            "src/gateway/catalog/",
+            "src/gateway/backups/",
+            "src/gateway/members/",
             "sim/plans/recovery",
         ],
         quotas={"runs with recoveries": {"refusals": 0, "*": 2}},

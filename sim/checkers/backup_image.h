@@ -6,7 +6,7 @@
 #ifndef SIM_CHECKERS_BACKUP_IMAGE_H
 #define SIM_CHECKERS_BACKUP_IMAGE_H
 
-#include "gateway/catalog/libraries.h"
+#include "gateway/scripts/libraries.h"
 #include "model/keyspace/view.h"
 #include "program/backup/chain.h"
 #include "security/acl/users.h"

@@ -413,7 +413,7 @@ enum rival cluster_rival(const struct cluster *c);
 const char *cluster_mistaken(void *owner, const struct peer_hello *hello, uint32_t target);
 
 /* map_exchange.c: the newest map, and how it spreads. */
-/* Adopts the map with this text if it is newer. This implements catalog_options.map_stored. */
+/* Adopts the map with this text if it is newer. This implements gateway_members.map_stored. */
 void cluster_map_stored(void *owner, struct bytes text);
 /* Tells pubsub which nodes count for majorities. */
 void cluster_map_count_nodes(struct cluster *c);
@@ -429,7 +429,7 @@ bool cluster_map_progress(const struct cluster *c,
 void cluster_split_flush(struct cluster *c);
 
 /* growth.c: when groups split. */
-/* This implements catalog_options.order_split. */
+/* This implements gateway_members.order_split. */
 MUST_CHECK enum status cluster_order_split(void *owner,
                                            struct map *draft,
                                            uint32_t group,
@@ -489,7 +489,7 @@ bool cluster_reaches_majority(const struct cluster *c, uint32_t group);
 /* load.c: how busy the groups are, in the whole cluster. */
 /* Returns the sum of what this node and the connected ones have last reported. It is O(1). */
 struct group_load cluster_group_load(const struct cluster *c, uint32_t group);
-/* These implement catalog_options.hot_keys and command_server.hot_keys. */
+/* These answer QUESTION_HOT_KEYS, and implement command_server.hot_keys. */
 void cluster_load_report_hot_keys(void *owner, struct buf *out);
 void cluster_load_write_hot_keys(const struct cluster *c,
                                  struct bytes answers,

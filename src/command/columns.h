@@ -2,7 +2,7 @@
 #ifndef COMMAND_COLUMNS_H
 #define COMMAND_COLUMNS_H
 
-/* This selects the catalog's job for a command with COMMAND_PREPARED (gateway/catalog). */
+/* This selects the routine for a command with COMMAND_PREPARED (gateway/routine). */
 enum command_preparation {
     PREPARE_NOTHING,
     PREPARE_EVAL,
@@ -10,20 +10,22 @@ enum command_preparation {
     PREPARE_FCALL,
     PREPARE_SCRIPT_DEBUG,
     PREPARE_SCRIPT_EXISTS,
-    PREPARE_SCRIPT_FLUSH,
-    PREPARE_SCRIPT_KILL,
-    PREPARE_SCRIPT_LOAD,
-    PREPARE_FUNCTION_DELETE,
+    PREPARE_SCRIPT_LOAD, /* This has no effect, because a digest can mean only one text. */
     PREPARE_FUNCTION_DUMP,
-    PREPARE_FUNCTION_FLUSH,
-    PREPARE_FUNCTION_KILL,
     PREPARE_FUNCTION_LIST,
-    PREPARE_FUNCTION_LOAD,
-    PREPARE_FUNCTION_RESTORE,
     PREPARE_FUNCTION_STATS,
     PREPARE_HOT_KEYS,
     PREPARE_HEALTH,
     PREPARE_SLOWLOG,
+    /* The preparations from here on change what other commands do, or end them. */
+    PREPARE_FIRST_WITH_EFFECT,
+    PREPARE_SCRIPT_FLUSH = PREPARE_FIRST_WITH_EFFECT,
+    PREPARE_SCRIPT_KILL,
+    PREPARE_FUNCTION_DELETE,
+    PREPARE_FUNCTION_FLUSH,
+    PREPARE_FUNCTION_KILL,
+    PREPARE_FUNCTION_LOAD,
+    PREPARE_FUNCTION_RESTORE,
     PREPARE_BACKUP,
     PREPARE_PULL,
     PREPARE_RECORDS,

@@ -40,7 +40,7 @@ enum command_flags {
     COMMAND_INEXACT = 1u << 19,
     /* The command runs Lua, so it is never logged either, and may name no key (script/script.h). */
     COMMAND_SCRIPT = 1u << 20,
-    /* Before the command runs, the gateway's catalog appends an argument with what it has found. */
+    /* Before the command runs, a routine of the gateway appends an argument with its result. */
     COMMAND_PREPARED = 1u << 21,
     /* The command runs on the gateway, but only after the connection's earlier ones (PUBSUB-5). */
     COMMAND_PUBSUB = 1u << 22,
@@ -435,7 +435,7 @@ static inline bool command_needs_room(const struct command *command)
     return (command->flags & (COMMAND_GROWS | COMMAND_GUARDS)) == COMMAND_GROWS;
 }
 
-/* The catalog prepares this in place of a CONFIG SET for which command_sets_password holds. */
+/* A routine prepares this in place of a CONFIG SET for which command_sets_password holds. */
 extern const struct command command_set_password;
 bool command_sets_password(const struct command *command,
                            const struct bytes *args,
@@ -471,7 +471,11 @@ MUST_CHECK enum status command_look_up(struct command_call *call,
                                        struct bytes key,
                                        struct object *out_object);
 
-/* This handler passes on the reply that the catalog has prepared. */
+static inline bool command_prepares_effect(const struct command *command)
+{
+    return command->preparation >= PREPARE_FIRST_WITH_EFFECT;
+}
+/* This handler passes on the reply that a routine has prepared. */
 enum command_result command_reply_prepared(struct command_call *call);
 /* These reply an integer or OK, and return COMMAND_DONE. */
 enum command_result command_integer(struct command_call *call, int64_t value);

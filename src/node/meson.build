@@ -18,6 +18,7 @@ node_lib = static_library(
         'node_recency.c',
         'node_recovery.c',
         'node_rescue.c',
+        'node_services.c',
         'node_splits.c',
         'node_start.c',
         'node_stop.c',
@@ -43,10 +44,10 @@ node_lib = static_library(
         'zookeeper/members.c',
     ),
     include_directories: root_inc,
-    dependencies: [cluster_dep, disk_dep, doctor_dep, front_dep, sentinel_dep],
+    dependencies: [cluster_dep, disk_dep, doctor_dep, front_dep, members_dep, sentinel_dep],
 )
 node_dep = declare_dependency(
     link_with: node_lib,
     include_directories: root_inc,
-    dependencies: [cluster_dep, disk_dep, doctor_dep, front_dep, sentinel_dep],
+    dependencies: [cluster_dep, disk_dep, doctor_dep, front_dep, members_dep, sentinel_dep],
 )

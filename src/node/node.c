@@ -317,52 +317,13 @@ static void create_txn(struct node *node)
     node->combiner = combiner_create(node->txn);
 }
 
-static void report_slowlog(void *owner, struct buf *out)
+static void create_scripts(struct node *node)
 {
-    const struct cluster *c = owner;
-    slowlog_report(&c->server->slowlog, c->identity.number, out);
-}
-
-static void answer_poll(void *owner, uint32_t number, struct bytes question, struct buf *out)
-{
-    const struct cluster *c = owner;
-    server_answer_poll(c->server, number, question, out);
-}
-
-static void create_catalog(struct node *node)
-{
-    struct catalog_options options = {
-        .env = node->env,
-        .router = node->router,
-        .channels = &node->channels,
-        .scripts = &node->scripts,
-        .acl = &node->server.acl,
-        .cuts = node->cuts,
-        .peers = node->peers,
-        .cluster_id = bytes_of(node->cluster.identity.cluster, IDENTITY_ID_BYTES),
-        .level = &node->cluster.level,
-        .node = node->cluster.identity.number,
-        .maxmemory = &node->maxmemory,
-        .asked_load = &node->asked_load,
-        .event_flags = &node->settings.event_flags,
-        .has_limit = node_has_limit,
-        .map_stored = cluster_map_stored,
-        .recover = node_recover,
-        .map = &node->cluster.map,
-        .order_split = cluster_order_split,
-        .hot_keys = cluster_load_report_hot_keys,
-        .health = node_report_health,
-        .slowlog = report_slowlog,
-        .polled = answer_poll,
-        .owner = &node->cluster,
-    };
     scripts_init(&node->scripts, node->env, router_request_timeout_ms(node->router));
     sandbox_limit_memory(node->scripts.sandbox, memory_share(node->env, SHARE_SCRIPTS));
     uint32_t script_time_ms = node->options.config.script_time_ms;
     bool is_given = script_time_ms > 0 || node->options.is_script_time_given;
     node->settings.script_time_ms = is_given ? script_time_ms : node->scripts.time_limit_ms;
-    node->catalog = catalog_create(&options);
-    node->scripts.functions = catalog_functions(node->catalog);
 }
 
 static enum status start_server(struct node *node, struct error *error)
@@ -385,7 +346,8 @@ static enum status start_server(struct node *node, struct error *error)
     struct server_options options = {
         .buffer_memory = node->options.config.buffer_memory,
         .txn = node->txn,
-        .catalog = node->catalog,
+        .routines = &node->routines,
+        .scripts = &node->services.scripts,
         .waits = node->waits,
         .locker = node->locker,
         .change_feed = node->change_feed,
@@ -453,7 +415,8 @@ static enum status open_all(struct node *node, struct error *error)
     create_txn(node);
     node->cluster.router = node->router;
     node->cluster.txn = node->txn;
-    create_catalog(node);
+    create_scripts(node);
+    node_services_create(node);
     node_pubsub_create(node);
     node->sentinel = sentinel_create(&node->cluster, node->options.config.sentinel_masters);
     node_waits_create(node);
@@ -481,7 +444,7 @@ enum status node_open_member(void *owner, struct error *error)
     node->env->turn = node_turn;
     node_move(node, NODE_STATE_RUNNING);
     disk_start(&node->disk);
-    catalog_start(node->catalog);
+    users_start_renewer(&node->services.users);
     node_limit_flush(node);
     cluster_start(&node->cluster);
     ensemble_start(node->ensemble);
@@ -567,7 +530,7 @@ void node_destroy(struct node *node)
         server_deinit(&node->server);
         front_deinit(&node->front);
     }
-    catalog_destroy(node->catalog);
+    routines_deinit(&node->routines);
     notify_destroy(node->notify);
     notify_destroy(node->znode_feed);
     node_topology_destroy(node);

@@ -10,9 +10,13 @@
 #include "cluster/cluster.h"
 #include "cluster/disk/disk.h"
 #include "command/admin/admin.h"
+#include "gateway/backups/backups.h"
 #include "gateway/changes/change_feed.h"
+#include "gateway/members/members.h"
 #include "gateway/router/router.h"
+#include "gateway/settings/settings.h"
 #include "gateway/txn/combine/combine.h"
+#include "gateway/users/users.h"
 #include "model/evict/census_channel.h"
 #include "model/evict/disk_limit.h"
 #include "model/format/loading.h"
@@ -147,7 +151,14 @@ struct node {
     struct combiner *combiner;
     struct scripts scripts;
     struct shard_turn shard_turn;
-    struct catalog *catalog;
+    struct routines routines;
+    struct node_services {
+        struct gateway_scripts scripts;
+        struct gateway_users users;
+        struct gateway_settings settings;
+        struct gateway_backups backups;
+        struct gateway_members members;
+    } services;
     struct pubsub *pubsub;
     struct sentinel *sentinel;
     struct waits *waits;
@@ -216,6 +227,9 @@ static inline uint32_t node_groups_max(const struct node *node)
 
 /* node_splits.c: cluster_options.note_split */
 void node_note_split(void *owner, uint32_t parent, uint32_t child);
+
+/* node_services.c */
+void node_services_create(struct node *node);
 
 /* node_recovery.c */
 void node_recover(void *owner,

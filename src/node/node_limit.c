@@ -21,10 +21,10 @@ static bool inherits_options(const struct node *node)
 void node_limit_start(struct node *node)
 {
     bool are_inherited = inherits_options(node);
-    catalog_set_limit_options(node->catalog,
-                              &node->options.maxmemory,
-                              node->options.maxmemory_binary,
-                              are_inherited);
+    settings_set_options(&node->services.settings,
+                         &node->options.maxmemory,
+                         node->options.maxmemory_binary,
+                         are_inherited);
     /* A client that connects at once shall see what the node was started with. */
     if (!are_inherited && node->options.maxmemory.named != 0) {
         node->maxmemory_shown = evict_settings_changed(&node->maxmemory, &node->options.maxmemory);
@@ -40,7 +40,7 @@ void node_limit_flush(struct node *node)
         struct shard *shard = node->groups[g].shard;
         const struct evict_settings *own = shard_limit(shard);
         if (own->version > node->maxmemory.version) {
-            catalog_learn_limit(node->catalog, own);
+            settings_adopt(&node->services.settings, own);
         } else if (own->version < node->maxmemory.version &&
                    (g != NODE_GROUP_METADATA || node->cluster.may_have_lost)) {
             shard_offer_limit(shard, &node->maxmemory);
@@ -55,7 +55,7 @@ void node_limit_flush(struct node *node)
         node->maxmemory_shown.history = (struct history_settings){0};
     }
     recency_set_policy(node->recency, node->maxmemory.policy);
-    catalog_start_limit_routine(node->catalog);
+    settings_bring_options(&node->services.settings);
 }
 
 /* A child that the slot table lacks may have been born with older settings. */

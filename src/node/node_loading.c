@@ -81,7 +81,7 @@ static void update_hold(struct node *node)
                 "--await-restore has no effect beside an older build");
         server_release_clients(&node->server);
     } else if (has_served(node) || (node->cluster.level >= LEVEL_RESTORED_SETTINGS &&
-                                    catalog_close_if_new(node->catalog))) {
+                                    load_close_if_new(&node->services.backups))) {
         server_release_clients(&node->server);
     }
 }
@@ -111,7 +111,7 @@ static void update_asked_load(struct node *node)
         }
     } else if (node->cluster.state == NODE_STATE_RUNNING && node->cluster.has_started_groups &&
                node->cluster.level >= LEVEL_HISTORY) {
-        catalog_ask_for_load(node->catalog);
+        load_keep_asking(&node->services.backups);
     }
 }
 
@@ -126,6 +126,6 @@ void node_loading_flush(struct node *node)
     if (shard != NULL && needs_help(node, shard_loading_state(shard)) &&
         node->cluster.state == NODE_STATE_RUNNING && node->cluster.level >= LEVEL_BACKUP &&
         replica_is_leader(node->groups[NODE_GROUP_METADATA].replica)) {
-        catalog_settle_load(node->catalog);
+        load_settle_soon(&node->services.backups);
     }
 }

@@ -159,7 +159,7 @@ static enum status receive(struct node *node, uint32_t from, struct bytes messag
         return cluster_status_receive(&node->cluster, from, message);
     case MESSAGE_SNAPSHOT:
         return receive_snapshot(node, from, message);
-    case MESSAGE_SCRIPTS:
+    case MESSAGE_QUESTION:
     case MESSAGE_CHANGES:
     case MESSAGE_ZNODE_CHANGES:
         return channels_received(&node->channels, (uint8_t)kind, from, message);

@@ -52,7 +52,7 @@ static void close_all(struct node *node)
     cuts_stop(node->cuts);
     census_channel_stop(node->census_channel);
     txn_stop(node->txn);
-    catalog_stop(node->catalog);
+    routines_stop(&node->routines);
     pubsub_stop(node->pubsub);
     locker_stop(node->locker);
     change_feed_stop(node->change_feed);

@@ -1,4 +1,4 @@
-/* The ACL command. The catalog carries out SETUSER and DELUSER; the others need only this node. */
+/* The ACL command. A routine carries out SETUSER and DELUSER; the others need only this node. */
 #include "base/level.h"
 #include "base/protocol/resp_writer.h"
 #include "command/admin/port.h"

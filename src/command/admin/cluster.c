@@ -38,7 +38,7 @@ static enum command_result map_swap_run(struct command_call *call);
         .summary = (summary_),                                                                     \
     }
 
-/* The catalog gathers the health reports of all nodes for these. */
+/* A routine gathers the health reports of all nodes for these. */
 #define DOUGONG_CHECKUP(name_, handler_, flags_, summary_)                                         \
     {                                                                                              \
         .name = (name_), SUBCOMMAND, .handler = (handler_), .arity = 2,                            \
@@ -49,7 +49,7 @@ static enum command_result map_swap_run(struct command_call *call);
         .complexity = "O(N) where N is the number of groups", .summary = (summary_),               \
     }
 
-/* The catalog carries these out, because they wait for the metadata group. */
+/* A routine carries these out, because they wait for the metadata group. */
 #define DOUGONG_ORDER(name_, job, level_, words, syntax_, summary_)                                \
     {                                                                                              \
         .name = (name_), SUBCOMMAND, .handler = command_reply_prepared, .preparation = (job),      \
@@ -477,7 +477,7 @@ static enum command_result holds_run(struct command_call *call)
     return COMMAND_DONE;
 }
 
-/* The catalog has appended the nodes' answers. */
+/* A routine has appended the nodes' answers. */
 static enum command_result slowlog_run(struct command_call *call)
 {
     if (!rights_allow_all_keys(buf_bytes(&call->client->user->rights), KEY_READ)) {

@@ -345,7 +345,7 @@ bool config_accepts(const struct command_server *server,
     return is_good;
 }
 
-/* EXEC cannot wait for the catalog, but what CONFIG GET has shown may be written back. */
+/* EXEC cannot wait for a routine, but what CONFIG GET has shown may be written back. */
 static bool fits_multi(struct command_call *call, const struct pair *pairs, size_t count)
 {
     for (size_t i = 0; i < count; i++) {

@@ -1,11 +1,11 @@
-/* A CONFIG SET of maxmemory or its policy goes to the catalog before its handler sets the rest. */
+/* A CONFIG SET of maxmemory or its policy goes to a routine before its handler sets the rest. */
 #ifndef COMMAND_ADMIN_CONFIG_H
 #define COMMAND_ADMIN_CONFIG_H
 
 #include "command/command.h"
 #include "model/evict/settings.h"
 
-/* The catalog prepares this in its place. */
+/* A routine prepares this in its place. */
 extern const struct command command_set_limit;
 /* This is the same for settings of the history, which need a higher level. */
 extern const struct command command_set_history;

@@ -262,7 +262,7 @@ static enum command_result hotkeys_run(struct command_call *call)
 {
     const struct command_server *server = call->server;
     int64_t count = COUNT_DEFAULT;
-    size_t arg_count = call->arg_count - 1; /* The catalog has appended the nodes' answers. */
+    size_t arg_count = call->arg_count - 1; /* A routine has appended the nodes' answers. */
     bool has_count = arg_count == 3 && bytes_equal_nocase(call->args[1], "count");
     if (arg_count > 1 && !has_count) {
         return command_fail(call, "ERR syntax error; say HOTKEYS [COUNT count]");

@@ -31,7 +31,7 @@ enum setting_change {
     SETTING_PROTECTED, /* like IMMUTABLE, but with Redis' "protected" error */
     SETTING_LIVE,      /* changeable; stored in struct settings */
     SETTING_TLS,       /* changeable by admin->change_tls; stored in struct tls_settings */
-    SETTING_CLUSTER,   /* changeable by the catalog; stored in struct evict_settings */
+    SETTING_CLUSTER,   /* changeable by a routine; stored in struct evict_settings */
 };
 
 struct setting {

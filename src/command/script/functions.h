@@ -1,7 +1,7 @@
 /*
  * From LEVEL_PIPELINES on, FCALL travels with only the name of its function, and the node that runs
  * it takes the text from its own copy of the libraries. This is how a leader or a coordinator sees
- * that copy. The catalog keeps it, and gateway/catalog/revocation.c says when it may be trusted.
+ * that copy. The gateway keeps it, and gateway/scripts/revocation.c says when it may be trusted.
  *
  * A *refresh* brings the copy to the newest version. Refreshes are numbered, and run one at a time.
  */

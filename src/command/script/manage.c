@@ -1,6 +1,6 @@
 /*
  * SCRIPT and FUNCTION. Their subcommands wait for other nodes, which no handler can do. So the
- * gateway's catalog carries them out beforehand, and the handler passes its reply on.
+ * gateway's routines carry them out beforehand, and the handler passes its reply on.
  */
 #include "base/level.h"
 #include "command/help.h"

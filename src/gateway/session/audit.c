@@ -39,7 +39,7 @@ static bool is_administrative(const struct txn_command *c)
     case AUDIT_BY_FLAGS:
         return (flags & COMMAND_ADMIN) != 0 ||
                ((flags & (COMMAND_PREPARED | COMMAND_SCRIPT)) == COMMAND_PREPARED &&
-                catalog_has_effect(c->command)) ||
+                command_prepares_effect(c->command)) ||
                (c->command->policy == COMMAND_ALL_GROUPS && (flags & COMMAND_WRITE) != 0);
     case AUDIT_NEVER:
         return false;

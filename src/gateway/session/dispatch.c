@@ -5,13 +5,13 @@
  * check may have an effect that must not be repeated.
  *
  *   session_run ─► admit ────────► prepare ─────────► start ─┬─ inside MULTI: queued
- *       ▲          rights, level,  the catalog finds         ├─ LOCAL: its handler, at once
+ *       ▲          rights, level,  a routine finds           ├─ LOCAL: its handler, at once
  *       │          time, pause,    a script, or stores       ├─ a named lock: the locker
  *       │          password        a user                    ├─ blocking: a waiter (blocking.c)
  *       │            │               │                       ├─ several groups, a script: txn
  *       └── waits ───┴───────────────┘                       └─ otherwise: the router
  *
- * There is one exception. What the catalog has begun may have had its effect, so it is not admitted
+ * There is one exception. What a routine has begun may have had its effect, so it is not admitted
  * a second time. Commands start in order but may end in any, and reply.c puts their replies back.
  */
 #include "base/assert.h"
@@ -161,7 +161,7 @@ static bool run_locker(struct session_request *r, const struct txn_command *c)
     return true;
 }
 
-/* A large command takes its input buffer along, unless monitors or the catalog have its arguments.
+/* A large command takes its input buffer along, unless monitors or a routine have its arguments.
  */
 static bool may_give(const struct session *session, const struct command *command)
 {
@@ -253,7 +253,7 @@ static void submit(struct session_request *r, const struct txn_command *c)
         buf_deinit(&memory);
         return;
     }
-    /* SLOWLOG's copy lacks the argument that the catalog appends to a prepared command. */
+    /* SLOWLOG's copy lacks the argument that a routine appends to a prepared command. */
     if (r->kept_args != NULL && (c->command->flags & COMMAND_PREPARED) == 0) {
         variant.args = r->kept_args;
     }
@@ -387,7 +387,7 @@ static bool aborts_multi(struct bytes prepared)
 static bool prepare_and_start(struct session_request *r, const struct txn_command *c)
 {
     struct session *session = r->session;
-    if (is_queued(session, c->command) && catalog_has_effect(c->command)) {
+    if (is_queued(session, c->command) && command_prepares_effect(c->command)) {
         return gather(r, c);
     }
     /* CONFIG SET gets here because the password and the limit are the cluster's. */
@@ -441,7 +441,7 @@ static bool needs_place(const struct session *session, const struct command *com
     if (command->preparation == PREPARE_STANDBY) {
         return true; /* Its COMMIT counts the records of earlier commands. */
     }
-    if (catalog_changes_libraries(command)) {
+    if (command_changes_libraries(command)) {
         return true; /* An earlier FCALL finds its function only when it runs. */
     }
     return is_of_pubsub(session, command) || session_is_blocking_pop(command) ||
@@ -527,7 +527,7 @@ static enum admission admit(struct session_request *r,
     return ADMISSION_GRANTED;
 }
 
-/* Returns what the catalog prepares in the place of this command, or NULL. */
+/* Returns what a routine prepares in the place of this command, or NULL. */
 static const struct command *stand_in_for(struct session *session, const struct txn_command *c)
 {
     const struct server *s = session->server;
@@ -556,7 +556,7 @@ static bool admit_and_start(struct session_request *r, const struct txn_command 
     if (c->command == NULL) {
         return reject(r, c);
     }
-    /* What the catalog has begun has been admitted, and may have had its effect. */
+    /* What a routine has begun has been admitted, and may have had its effect. */
     if (session_prepare_has_begun(session)) {
         return prepare_and_start(r, c);
     }
@@ -576,8 +576,8 @@ static bool admit_and_start(struct session_request *r, const struct txn_command 
         session_relay_end(session);
         return reject(r, c);
     }
-    bool needs_catalog = stand_in != NULL || (c->command->flags & COMMAND_PREPARED) != 0;
-    return needs_catalog ? prepare_and_start(r, c) : start(r, c);
+    bool needs_preparation = stand_in != NULL || (c->command->flags & COMMAND_PREPARED) != 0;
+    return needs_preparation ? prepare_and_start(r, c) : start(r, c);
 }
 
 bool session_take_turn(struct session *session)

@@ -221,7 +221,7 @@ void session_prepare_deinit(struct session *session);
  */
 bool session_prepare(struct session *session, struct txn_command *c);
 void session_prepare_end(struct session *session);
-/* These return whether the catalog has begun on the next command, and on one with an effect. */
+/* These return whether a routine has begun on the next command, and on one with an effect. */
 bool session_prepare_has_begun(const struct session *session);
 bool session_prepare_has_effect(const struct session *session);
 

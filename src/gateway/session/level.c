@@ -118,7 +118,7 @@ static bool is_held(const struct server *s, const struct command *command)
            command->preparation != PREPARE_RECOVER &&
            (command->policy != COMMAND_LOCAL || command->preparation == PREPARE_SET_LIMIT ||
             (command->flags & (COMMAND_WRITE | COMMAND_SCRIPT)) != 0 ||
-            ((command->flags & COMMAND_PREPARED) != 0 && catalog_has_effect(command)));
+            ((command->flags & COMMAND_PREPARED) != 0 && command_prepares_effect(command)));
 }
 
 /* The timeout may have grown: a node that has just started does not know how far its peers are. */

@@ -41,10 +41,10 @@ session_lib = static_library(
         'watch_list.c',
     ),
     include_directories: root_inc,
-    dependencies: [changes_dep, catalog_dep, locker_dep, wait_dep, doctor_dep],
+    dependencies: [changes_dep, scripts_dep, settings_dep, locker_dep, wait_dep, doctor_dep],
 )
 session_dep = declare_dependency(
     link_with: session_lib,
     include_directories: root_inc,
-    dependencies: [changes_dep, catalog_dep, locker_dep, wait_dep, doctor_dep],
+    dependencies: [changes_dep, scripts_dep, settings_dep, locker_dep, wait_dep, doctor_dep],
 )

@@ -90,7 +90,7 @@ static const char *refuse(const struct session *session,
 {
     const char *why = NULL;
     if ((command->flags & (COMMAND_NO_MULTI | COMMAND_PUSHES)) != 0 ||
-        ((command->flags & COMMAND_PREPARED) != 0 && catalog_has_effect(command))) {
+        ((command->flags & COMMAND_PREPARED) != 0 && command_prepares_effect(command))) {
         return "ERR Command not allowed inside a transaction";
     }
     /* It would fail only after the commit, too late to undo a strict transaction. */

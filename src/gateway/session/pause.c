@@ -44,7 +44,7 @@ bool session_pause_holds_script(struct session *session,
         return false;
     }
     if (c->command->preparation == PREPARE_FCALL &&
-        catalog_function_only_reads(session->server->options.catalog, c->args[1])) {
+        function_only_reads(session->server->options.scripts, c->args[1])) {
         script_program_ask(prepared, SANDBOX_NO_WRITES);
         return false;
     }

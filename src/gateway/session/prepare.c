@@ -1,5 +1,5 @@
 /*
- * A command with COMMAND_PREPARED stays in its connection's input until the catalog has prepared
+ * A command with COMMAND_PREPARED stays in its connection's input until a routine has prepared
  * it. Later commands wait behind it, so a pipelined EVALSHA finds what SCRIPT LOAD has stored.
  */
 #include "base/mem.h"
@@ -10,17 +10,17 @@
 
 struct preparation {
     struct session *session;
-    bool has_begun; /* true during AWAIT_CATALOG, and from then until session_prepare_end */
+    bool has_begun; /* true during AWAIT_PREPARATION, and from then until session_prepare_end */
     bool has_effect;
-    struct catalog_request request;
+    struct routine_request request;
     struct bytes *args; /* those of the command, and the prepared one */
     size_t capacity;
 };
 
-static void on_prepared(struct catalog_request *request)
+static void on_prepared(struct routine_request *request)
 {
     struct preparation *p = container_of(request, struct preparation, request);
-    session_wait_resume(p->session, AWAIT_CATALOG);
+    session_wait_resume(p->session, AWAIT_PREPARATION);
 }
 
 static struct preparation *preparation_of(struct session *session)
@@ -38,7 +38,7 @@ void session_prepare_deinit(struct session *session)
 {
     struct preparation *p = session->preparation;
     if (p != NULL) {
-        catalog_cancel(&p->request);
+        routine_cancel(&p->request);
         buf_deinit(&p->request.prepared);
         mem_free(p->args);
         mem_free(p);
@@ -59,15 +59,15 @@ bool session_prepare(struct session *session, struct txn_command *c)
 {
     struct preparation *p = preparation_of(session);
     if (!p->has_begun) {
-        struct catalog *catalog = session->server->options.catalog;
+        struct routines *routines = session->server->options.routines;
         p->request.resp = session->client.resp;
         p->request.may_repeat = session->client.topology != NULL;
         p->request.pass = session->pipeline.pass;
-        p->has_effect = (c->command->flags & COMMAND_SCRIPT) == 0 && catalog_has_effect(c->command);
-        bool is_done = catalog_prepare(catalog, &p->request, c->command, c->args, c->arg_count);
+        p->has_effect = command_prepares_effect(c->command);
+        bool is_done = routine_prepare(routines, &p->request, c->command, c->args, c->arg_count);
         p->has_begun = true;
         if (!is_done) {
-            session_wait_begin(session, AWAIT_CATALOG, NULL);
+            session_wait_begin(session, AWAIT_PREPARATION, NULL);
             return false;
         }
     }

@@ -15,13 +15,14 @@
 #include "command/admin/hot_keys.h"
 #include "command/admin/slowlog.h"
 #include "command/command.h"
-#include "gateway/catalog/catalog.h"
 #include "gateway/locker/locker.h"
 #include "gateway/router/router.h"
+#include "gateway/scripts/scripts.h"
 #include "gateway/txn/txn.h"
 #include "messaging/wait/waits.h"
 #include "model/data/traffic.h"
 #include "model/lock/notice.h"
+#include "security/acl/acl.h"
 
 /* A stop serves on for this long if a blocking pop has been served within this time (NODE-20). */
 #define SERVER_GRACE_MS 500u
@@ -46,7 +47,8 @@ struct server_options {
     uint64_t hash_seed;
     uint64_t buffer_memory;          /* in bytes; 0 selects LIMIT_BUFFER_MEMORY_BYTES */
     struct txn_manager *txn;         /* borrowed */
-    struct catalog *catalog;         /* borrowed; needed from LEVEL_SCRIPTS on */
+    struct routines *routines;       /* borrowed; needed from LEVEL_SCRIPTS on */
+    struct gateway_scripts *scripts; /* borrowed; needed from LEVEL_SCRIPTS on */
     struct waits *waits;             /* borrowed; needed from LEVEL_WAITS on */
     struct locker *locker;           /* borrowed; needed from LEVEL_LOCKS on */
     struct change_feed *change_feed; /* borrowed; needed from LEVEL_HISTORY on */
@@ -138,7 +140,7 @@ struct server {
     struct prng traffic_prng;
     uint64_t keyed_requests;    /* estimated from the same samples */
     uint64_t crossing_requests; /* those of them with keys in several groups */
-    struct acl acl;             /* The catalog keeps this current. */
+    struct acl acl;             /* gateway/users keeps this current. */
 };
 
 /*
@@ -171,8 +173,10 @@ const struct pubsub_events *server_pubsub_events(void);
 void server_push_notice(struct server *s, const struct lock_notice *notice);
 /* Answers the CONFIG SET of a client, if that still waits. `error` is NULL after a success. */
 void server_answer_tls_change(struct server *s, uint64_t client_id, const struct error *error);
-/* These implement catalog_options.polled and notify_options.forward. */
-void server_answer_poll(struct server *s, uint32_t node, struct bytes question, struct buf *out);
+/* With this service, whose state is the server, it answers the polls of other nodes. */
+extern const struct service server_service;
+bool server_answer_poll(void *server, const struct peer_question *q);
+/* This implements notify_options.forward. */
 bool server_forward_invalidation(struct server *s,
                                  uint64_t client_id,
                                  struct bytes keys,

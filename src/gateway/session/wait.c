@@ -38,7 +38,7 @@ static const struct {
 } causes[AWAIT_COUNT] = {
     [AWAIT_PAUSE] = {.is_shown = true},
     [AWAIT_CLUSTER] = {.is_shown = true},
-    [AWAIT_CATALOG] = {.is_shown = true},
+    [AWAIT_PREPARATION] = {.is_shown = true},
     [AWAIT_THROTTLE] = {.time_out = offer_again, .is_shown = true},
     [AWAIT_PASSWORD] = {.is_shown = true},
     [AWAIT_COMPANY] = {.time_out = offer_again},

@@ -14,18 +14,18 @@ struct session_request;
 enum await {
     AWAIT_NOTHING,
     /* The next command has not started, and is offered again after the wait. */
-    AWAIT_TURN,       /* a turn with steps left (SERVER-24) */
-    AWAIT_WORK_QUEUE, /* the delivery of earlier messages (PUBSUB-9) */
-    AWAIT_PLACE,      /* the replies to earlier commands; session_is_ready checks for them */
-    AWAIT_WATCH,      /* the versions that EXEC compares (SERVER-14) */
-    AWAIT_PAUSE,      /* the end of CLIENT PAUSE */
-    AWAIT_CLUSTER,    /* a level, a majority, the changes of all groups, or current users */
-    AWAIT_CATALOG,    /* the prepared argument */
-    AWAIT_TARGET,     /* the node of the client that REDIRECT names */
-    AWAIT_COMPANY,    /* further commands (SLOTS-3), or a slot to settle (SLOTS-10) */
-    AWAIT_THROTTLE,   /* the turn of a password whose sender has sent wrong ones (ACL-14) */
-    AWAIT_PASSWORD,   /* scrypt */
-    AWAIT_FRONT,      /* what only the front of a foreign session knows */
+    AWAIT_TURN,        /* a turn with steps left (SERVER-24) */
+    AWAIT_WORK_QUEUE,  /* the delivery of earlier messages (PUBSUB-9) */
+    AWAIT_PLACE,       /* the replies to earlier commands; session_is_ready checks for them */
+    AWAIT_WATCH,       /* the versions that EXEC compares (SERVER-14) */
+    AWAIT_PAUSE,       /* the end of CLIENT PAUSE */
+    AWAIT_CLUSTER,     /* a level, a majority, the changes of all groups, or current users */
+    AWAIT_PREPARATION, /* the prepared argument */
+    AWAIT_TARGET,      /* the node of the client that REDIRECT names */
+    AWAIT_COMPANY,     /* further commands (SLOTS-3), or a slot to settle (SLOTS-10) */
+    AWAIT_THROTTLE,    /* the turn of a password whose sender has sent wrong ones (ACL-14) */
+    AWAIT_PASSWORD,    /* scrypt */
+    AWAIT_FRONT,       /* what only the front of a foreign session knows */
     /* The last command has started, and the next must not overtake it. */
     AWAIT_EXEC,    /* a transaction whose LOCAL commands may change the session (SERVER-14) */
     AWAIT_SLEEP,   /* DEBUG SLEEP, or a CONFIG SET that loads certificates */

@@ -346,7 +346,7 @@ static void hide_clients(const struct node *node, const struct client *client, s
     }
 }
 
-/* The catalog has appended the reports. This node's own was taken before the others were asked. */
+/* A routine has appended the reports. This node's own was taken before the others were asked. */
 static void take_checkup(const struct node *node,
                          const struct command_call *call,
                          struct checkup *out)

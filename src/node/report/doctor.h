@@ -4,7 +4,7 @@
 
 #include "command/command.h"
 
-/* This implements catalog_options.health, whose owner is the node's struct cluster. */
+/* This answers QUESTION_HEALTH. The owner is the node's struct cluster. */
 void node_report_health(void *owner, struct buf *out);
 /* These implement command_server.health, .doctor and .holds. */
 void node_write_checkup(void *owner, struct command_call *call);

@@ -42,7 +42,7 @@ static uint64_t memory_used(struct node *node)
 {
     return memory_of_data(node) + memory_of_tables(node) + server_memory(&node->server) +
            disk_entries_bytes(&node->disk) + sandbox_memory(node->scripts.sandbox) +
-           catalog_counts(node->catalog).script_bytes;
+           scripts_cached_bytes(&node->services.scripts);
 }
 
 void readings_start(struct node *node)

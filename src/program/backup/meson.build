@@ -38,10 +38,10 @@ backup_lib = static_library(
         'writer.c',
     ),
     include_directories: root_inc,
-    dependencies: [catalog_dep, client_dep, snapshot_dep, libcrypto, zstd_dep],
+    dependencies: [scripts_dep, client_dep, snapshot_dep, libcrypto, zstd_dep],
 )
 backup_dep = declare_dependency(
     link_with: backup_lib,
     include_directories: root_inc,
-    dependencies: [catalog_dep, client_dep, snapshot_dep, libcrypto, zstd_dep],
+    dependencies: [scripts_dep, client_dep, snapshot_dep, libcrypto, zstd_dep],
 )

@@ -4,7 +4,7 @@
 #include "base/list.h"
 #include "command/rdb/collection.h"
 #include "command/rdb/stream.h"
-#include "gateway/catalog/libraries.h"
+#include "gateway/scripts/libraries.h"
 #include "model/keyspace/hash.h"
 #include "model/keyspace/string.h"
 #include "program/migrate/export_pages.h"

@@ -3,7 +3,7 @@
 #ifndef MIGRATE_SURVEY_H
 #define MIGRATE_SURVEY_H
 
-#include "gateway/catalog/libraries.h"
+#include "gateway/scripts/libraries.h"
 #include "program/backup/footprint.h"
 #include "program/migrate/rights.h"
 #include "program/migrate/target.h"

@@ -3,8 +3,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "gateway/catalog/libraries.h"
-#include "gateway/catalog/records.h"
+#include "gateway/backups/backups.h"
+#include "gateway/scripts/scripts.h"
+#include "gateway/users/users.h"
 #include "model/keyspace/hash.h"
 #include "security/acl/patches.h"
 #include "shard/loading/rescue.h"
@@ -74,7 +75,7 @@ static enum status add_users(struct reading *r)
     buf_clear(&r->record, SIZE_MAX);
     int64_t base_version = patches_base(newest);
     if ((base_version > 0 && !get_version(r, base_version, &base)) ||
-        !catalog_record_users(buf_bytes(&r->newest), version, base, &r->record)) {
+        !records_append_users(buf_bytes(&r->newest), version, base, &r->record)) {
         return refuse(r);
     }
     return backup_writer_add(r->writer, buf_bytes(&r->record), r->error);
@@ -108,9 +109,9 @@ enum status rescue_catalog_write(struct shard *metadata,
     struct reading r = {.writer = writer, .error = error};
     buf_init(&r.newest, BUF_UNBOUNDED);
     buf_init(&r.record, BUF_UNBOUNDED);
-    enum status s = add_hash(&r, metadata, CATALOG_KEY_LIBRARIES, add_libraries);
-    s = s == STATUS_OK ? add_hash(&r, metadata, CATALOG_KEY_USERS, add_users) : s;
-    s = s == STATUS_OK ? add_hash(&r, metadata, CATALOG_KEY_SCRIPTS, add_scripts) : s;
+    enum status s = add_hash(&r, metadata, LIBRARIES_KEY, add_libraries);
+    s = s == STATUS_OK ? add_hash(&r, metadata, USERS_KEY, add_users) : s;
+    s = s == STATUS_OK ? add_hash(&r, metadata, SCRIPTS_KEY, add_scripts) : s;
     buf_deinit(&r.newest);
     buf_deinit(&r.record);
     return s;

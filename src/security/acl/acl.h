@@ -1,6 +1,6 @@
 /*
  * This is what a node knows of the cluster's users, and for how long it may rely on that. The
- * catalog keeps it up to date, and the server goes by it.
+ * gateway keeps it up to date, and the server goes by it.
  */
 #ifndef ACL_ACL_H
 #define ACL_ACL_H

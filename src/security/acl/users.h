@@ -6,7 +6,10 @@
 #include "security/acl/password.h"
 
 #define USER_DEFAULT "default"
-/* So many values of --requirepass are known not to be new. */
+/*
+ * The cluster remembers this many values of --requirepass, so that a restart with an old one
+ * changes no password.
+ */
 #define USERS_PRESETS_MAX 16u
 
 /* These numbers are stored, so only append to them. */

@@ -189,7 +189,7 @@ def backing_up(cluster, file):
             tool.kill()
 
 
-@long("src/program/backup/", "src/gateway/catalog/")
+@long("src/program/backup/", "src/gateway/backups/")
 def test_a_pipe_outlives_a_flush_and_its_node() -> None:
     """The tool stands still until its pipe is read. Its nodes hold only some of the groups."""
     cluster, file = Members(6).start(), Path(temp_dir(), "backup")

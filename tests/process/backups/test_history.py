@@ -122,7 +122,7 @@ def test_the_history_moves_with_its_groups() -> None:
     check_changes(fourth, position, keys)
 
 
-@long("src/gateway/catalog/limit.c", "src/model/evict/settings.c")
+@long("src/gateway/settings/stored.c", "src/model/evict/settings.c")
 def test_an_option_waits_for_the_last_upgrade() -> None:
     cluster = Members(3, 16)
     first, newest = cluster.nodes[0], cluster.nodes[0].binary

@@ -92,7 +92,7 @@ def test_refusals_floors_and_abort() -> None:
     check_says(empty(1).nodes[0].verb("restore", file, status=1), "clocks", "--token-floor")
 
 
-@long("src/program/backup/", "src/shard/", "src/gateway/catalog/")
+@long("src/program/backup/", "src/shard/", "src/gateway/backups/")
 def test_a_write_that_races_with_begin_wins_or_is_refused() -> None:
     first, second, _ = empty(3, 4).nodes
     with first.client() as loader, second.client() as other, ThreadPoolExecutor() as pool:
@@ -174,7 +174,7 @@ def stalled(nodes, file, most):
                 tool.kill()
 
 
-@long("src/program/backup/", "src/shard/", "src/gateway/catalog/")
+@long("src/program/backup/", "src/shard/", "src/gateway/backups/")
 def test_it_goes_on_after_kills_a_split_and_a_lost_gateway() -> None:
     file, cluster = sample_file(), empty(3)
     first, second, third = cluster.nodes
@@ -198,7 +198,7 @@ def test_it_goes_on_after_kills_a_split_and_a_lost_gateway() -> None:
     check_says(second.verb("restore", file), "restored")
 
 
-@long("src/program/backup/", "src/shard/", "src/gateway/catalog/")
+@long("src/program/backup/", "src/shard/", "src/gateway/backups/")
 def test_a_full_disk_and_an_abort_of_a_living_restore() -> None:
     file, cluster = sample_file(), Members(1)
     node = cluster.nodes[0]
@@ -221,7 +221,7 @@ def test_a_full_disk_and_an_abort_of_a_living_restore() -> None:
         node.kill()
 
 
-@long("src/program/backup/", "src/shard/", "src/gateway/catalog/")
+@long("src/program/backup/", "src/shard/", "src/gateway/backups/")
 def test_an_abort_on_a_full_disk_is_not_called_refused() -> None:
     cluster = Members(1)
     node = cluster.nodes[0]

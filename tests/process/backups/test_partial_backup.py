@@ -88,7 +88,7 @@ def test_groups_of_data_are_lost() -> None:
     back_up_without(loses_metadata=False)
 
 
-@long("src/program/backup/", "src/gateway/catalog/")
+@long("src/program/backup/", "src/gateway/backups/")
 def test_the_metadata_is_lost_too() -> None:
     back_up_without(loses_metadata=True)
 

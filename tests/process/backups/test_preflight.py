@@ -18,7 +18,7 @@ from released_state import done
 from small_disk import MIB, Disk
 
 WATCHDOG_SECONDS = 400
-SOURCES = "src/program/backup/", "src/program/migrate/", "src/gateway/catalog/"
+SOURCES = "src/program/backup/", "src/program/migrate/", "src/gateway/backups/"
 SMALL = ["--memory-limit", "256mb"]
 LARGE = b"x" * (5 * MIB)
 

@@ -199,7 +199,7 @@ def test_a_split_does_not_wait_for_the_sender() -> None:
     check_at(node, 2)
 
 
-@long("src/shard/standby/", "src/gateway/catalog/")
+@long("src/shard/standby/", "src/gateway/backups/")
 def test_a_staged_delta_moves_and_is_finished_without_its_gateway() -> None:
     source = empty(1).nodes[0]
     done(source, "FUNCTION", "LOAD", LIBRARY)

@@ -26,7 +26,7 @@ WATCHDOG_SECONDS = 900
 SOURCES = (
     "src/program/backup/",
     "src/shard/loading/",
-    "src/gateway/catalog/",
+    "src/gateway/backups/",
     "src/program/verbs/switchover.c",
 )
 

@@ -235,7 +235,7 @@ def test_an_edited_unit_holds() -> None:
     check_limits(Server(), ("2gb", 2 << 30), ("2g", 2 * 10**9), ("2gb", 2 << 30))
 
 
-@long("src/gateway/catalog/limit.c", "src/base/config/amount.c")
+@long("src/gateway/settings/stored.c", "src/base/config/amount.c")
 def test_an_upgrade_keeps_a_limit_in_the_old_units() -> None:
     old = binary_of(VERSION_0_2)
     check_limits(Server(old), *[("2g", 2 << 30)] * 3, ("2000m", 2 * 10**9))
@@ -288,7 +288,7 @@ def test_new_settings_on_a_short_disk_begin_with_a_small_step():
             node.kill()
 
 
-@long("src/gateway/catalog/limit.c", "src/node/node_limit.c")
+@long("src/gateway/settings/stored.c", "src/node/node_limit.c")
 def test_an_upgrade_wakes_no_line_that_was_ignored():
     path = Path(temp_dir()) / "conf"
     path.write_text("maxmemory 10kb\nmaxmemory-policy allkeys-lru\n")

@@ -22,7 +22,7 @@ from small_disk import Disk
 WATCHDOG_SECONDS = 280
 SOURCES = (
     "src/planning/recovery/",
-    "src/gateway/catalog/recovery.c",
+    "src/gateway/members/recovery.c",
     "src/shard/upkeep/recovery.c",
 )
 ACCEPT = ["--accept-loss", "--lock-delay", "0"]

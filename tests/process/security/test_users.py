@@ -94,7 +94,7 @@ def test_a_change_holds_everywhere_at_once() -> None:
             check_eq(new, None, "what was granted")
 
 
-@long("src/security/acl/", "src/gateway/catalog/")
+@long("src/security/acl/", "src/gateway/users/")
 def test_concurrent_changes_lose_nothing() -> None:
     cluster = Cluster(3, 1).start()
     names = [[f"{writer}.{turn}" for turn in range(25)] for writer in range(6)]
@@ -294,7 +294,7 @@ def test_restarts() -> None:
     check_eq(cluster.stop_all(), [0, 0, 0], "exit status")
 
 
-@long("src/security/acl/", "src/gateway/catalog/")
+@long("src/security/acl/", "src/gateway/users/")
 def test_a_new_node_and_a_rebuilt_one() -> None:
     cluster = Members(3, groups=2).start()
     protect(cluster.nodes[0].client())
@@ -312,7 +312,7 @@ def test_a_new_node_and_a_rebuilt_one() -> None:
     check_guards(rebuilt)
 
 
-@long("src/security/acl/", "src/gateway/catalog/")
+@long("src/security/acl/", "src/gateway/users/")
 def test_a_node_that_was_down_during_the_first_change() -> None:
     cluster = Cluster(3, 2).start()
     leader, other, late = by_role(cluster)
@@ -372,7 +372,7 @@ def restart(node: Any, *more: str) -> None:
     settled(node, "AUTH nobody nothing")
 
 
-@long("src/security/acl/", "src/gateway/catalog/")
+@long("src/security/acl/", "src/gateway/users/")
 def test_founders_with_a_password() -> None:
     file = Path(temp_dir(), "password")
     file.write_text("first\nignored\n")
@@ -434,7 +434,7 @@ def test_config_set_requirepass() -> None:
     check_password([node], "secret", "(hidden)", "other")
 
 
-@long("src/security/acl/", "src/gateway/catalog/")
+@long("src/security/acl/", "src/gateway/users/")
 def test_an_upgrade() -> None:
     cluster = Cluster(3, 2)
     for node in cluster.nodes:

@@ -212,7 +212,7 @@ def test_limits_of_all_users() -> None:
     check_eq(len(ask(node, "ACL USERS")), 131, "users")
 
 
-@long("src/security/acl/", "src/gateway/catalog/")
+@long("src/security/acl/", "src/gateway/users/")
 def test_limit_of_their_number() -> None:
     """Each change stores all users, so this takes half a minute."""
     node = Server().start()

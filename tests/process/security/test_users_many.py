@@ -62,7 +62,7 @@ def test_cost() -> None:
     check_agreement(cluster, 129)
 
 
-@long("src/security/acl/", "src/gateway/catalog/")
+@long("src/security/acl/", "src/gateway/users/")
 def test_at_the_limits() -> None:
     cluster = TimedCluster().start()
     few = costs(cluster, 200)
@@ -81,7 +81,7 @@ def test_at_the_limits() -> None:
     check_agreement(cluster, 1)
 
 
-@long("src/security/acl/", "src/gateway/catalog/")
+@long("src/security/acl/", "src/gateway/users/")
 def test_beside_a_released_build() -> None:
     cluster = Cluster(groups=1)
     old = cluster.nodes[2]

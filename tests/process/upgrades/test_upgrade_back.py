@@ -113,7 +113,7 @@ def test_upgrade_of_0_3() -> None:
     upgrade_with_a_way_back(VERSION_0_3, groups=2)
 
 
-@long("src/program/backup/", "src/model/format/", "src/shard/standby/", "src/gateway/catalog/")
+@long("src/program/backup/", "src/model/format/", "src/shard/standby/", "src/gateway/backups/")
 def test_upgrade_of_a_standby_and_its_source() -> None:
     """The standby goes first, under the old tools. The new ones then go on with the same files."""
     old = binary_of(VERSION_0_3)

@@ -160,7 +160,7 @@ def test_an_import_from_a_secured_zookeeper() -> None:
     check_import(SecuredZooKeeper().start())
 
 
-@long("src/security/acl/", "src/gateway/catalog/users.c", "src/ports/front/zookeeper/sasl.c")
+@long("src/security/acl/", "src/gateway/users/users.c", "src/ports/front/zookeeper/sasl.c")
 def test_secrets_reach_all_nodes_and_outlast_restarts_and_restores() -> None:
     cluster = guarded(3, 16)
     portless, *others = cluster.nodes

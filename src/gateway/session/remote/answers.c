@@ -7,9 +7,9 @@
 #include "command/admin/client_filter.h"
 #include "gateway/session/remote/internal.h"
 
-_Static_assert(QUESTION_IDS_MAX *CLIENT_LINE_BYTES_MAX <= CLIENT_PAGE_BYTES &&
+_Static_assert(POLL_IDS_MAX *CLIENT_LINE_BYTES_MAX <= CLIENT_PAGE_BYTES &&
                    CLIENT_PAGE_BYTES + 2 * CLIENT_LINE_BYTES_MAX <= LIMIT_SCRIPT_BYTES,
-               "a page fits into an answer of the catalog");
+               "a page fits into an answer");
 
 /* Runs the rest of the question as a command with that role. The result borrows from `reply`. */
 static struct resp_value run_as(struct server *s,
@@ -18,7 +18,7 @@ static struct resp_value run_as(struct server *s,
                                 struct decoder *d,
                                 struct buf *reply)
 {
-    decoder_require(d, d->rest.size > 0 && d->rest.size <= QUESTION_RUN_BYTES_MAX);
+    decoder_require(d, d->rest.size > 0 && d->rest.size <= POLL_RUN_BYTES_MAX);
     struct bytes *args = mem_alloc((d->rest.size / sizeof(uint32_t) + 1) * sizeof *args);
     struct command_clients clients = s->clients;
     struct command_server facts = s->facts;
@@ -103,7 +103,7 @@ static uint64_t list_page(struct server *s, struct decoder *d, struct buf *out)
 
 static void list_ids(struct server *s, struct decoder *d, struct buf *out)
 {
-    for (unsigned i = 0; i < QUESTION_IDS_MAX && d->rest.size > 0; i++) {
+    for (unsigned i = 0; i < POLL_IDS_MAX && d->rest.size > 0; i++) {
         const struct client *client = client_find(&s->clients, decode_u64(d));
         if (client != NULL) {
             client_describe(client, out);
@@ -115,38 +115,44 @@ static void list_ids(struct server *s, struct decoder *d, struct buf *out)
 static uint64_t answer(struct server *s, uint32_t node, struct decoder *d, struct buf *out)
 {
     uint64_t version = 0;
-    switch ((enum remote_question)decode_u8(d)) {
-    case QUESTION_RUN:
+    switch ((enum poll_kind)decode_u8(d)) {
+    case POLL_RUN:
         return run(s, d);
-    case QUESTION_LIST:
+    case POLL_LIST:
         return list_page(s, d, out);
-    case QUESTION_LIST_IDS:
+    case POLL_LIST_IDS:
         list_ids(s, d, out);
         return 0;
-    case QUESTION_STATE:
+    case POLL_STATE:
         version = decode_u64(d);
         state_take(s->remote, node, d);
         state_append_refusal(s->remote, version, out);
         return 0;
-    case QUESTION_REDIRECT:
+    case POLL_REDIRECT:
         return redirects_admit(s->remote, node, decode_u64(d));
-    case QUESTION_TLS:
+    case POLL_TLS:
         return change_tls(s, d, out);
     }
     decoder_require(d, false);
     return 0;
 }
 
-void server_answer_poll(struct server *s, uint32_t node, struct bytes question, struct buf *out)
+bool server_answer_poll(void *server, const struct peer_question *q)
 {
-    struct decoder d = decoder_of(question);
-    buf_append_u64(out, decode_u64(&d));
-    decoder_require(&d, node == own_node(s) || channel_is_up(&s->remote->channel, node));
-    size_t value_at = out->size;
-    buf_append_u64(out, 0);
-    uint64_t value = answer(s, node, &d, out);
-    put_u64_le(out->data + value_at, value);
+    struct server *s = server;
+    struct decoder d = decoder_of(q->about);
+    buf_append_u64(q->text, decode_u64(&d));
+    decoder_require(&d, q->node == own_node(s) || channel_is_up(&s->remote->channel, q->node));
+    size_t value_at = q->text->size;
+    buf_append_u64(q->text, 0);
+    uint64_t value = answer(s, q->node, &d, q->text);
+    put_u64_le(q->text->data + value_at, value);
     if (!decoder_is_done(&d)) {
-        out->size = value_at; /* The number alone says that the question was not understood. */
+        q->text->size = value_at; /* The number alone says that it was not understood. */
     }
+    return false; /* The asker reads only the text. */
 }
+
+const struct service server_service = {
+    .questions[QUESTION_POLL] = {.answer = server_answer_poll, .level = LEVEL_HOSTS},
+};

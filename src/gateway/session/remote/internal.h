@@ -19,19 +19,19 @@ enum remote_record {
     RECORD_CLOCK = 7,
 };
 
-enum remote_question {
-    QUESTION_RUN = 1,
-    QUESTION_LIST = 2,
-    QUESTION_LIST_IDS = 3,
-    QUESTION_STATE = 4,
-    QUESTION_REDIRECT = 5,
-    QUESTION_TLS = 6,
+enum poll_kind {
+    POLL_RUN = 1,
+    POLL_LIST = 2,
+    POLL_LIST_IDS = 3,
+    POLL_STATE = 4,
+    POLL_REDIRECT = 5,
+    POLL_TLS = 6,
 };
 
 /* The lines of so many ids fit into a page of CLIENT LIST. */
-#define QUESTION_IDS_MAX 256u
+#define POLL_IDS_MAX 256u
 /* Only nonsense, such as a filter that is repeated a thousand times, makes a longer command. */
-#define QUESTION_RUN_BYTES_MAX (64u * KIB)
+#define POLL_RUN_BYTES_MAX (64u * KIB)
 #define SHARED_SETTINGS (sizeof(struct settings) / sizeof(int64_t))
 
 /* This is the latest CONFIG SET of one setting that this node has heard of. */
@@ -108,7 +108,7 @@ struct relay_part {
 };
 
 struct relay {
-    struct catalog_poll poll;
+    struct routine_poll poll;
     struct session *session;
     struct session_request *request; /* NULL until the handlers have run, and for REDIRECT */
     struct list jobs;
@@ -117,7 +117,7 @@ struct relay {
     uint64_t retry_until_us;
     uint64_t listed_bytes; /* of all jobs */
     bool is_muted;
-    bool cannot_ask; /* The catalog has refused the poll. */
+    bool cannot_ask; /* The poll could not be started. */
     /* The rest is about the current job. */
     struct relay_job *job;
     struct relay_part *parts; /* by node number */
@@ -173,7 +173,7 @@ bool poll_concerns(const struct server *s, const struct relay_job *job, uint32_t
 void poll_begin_job(struct relay *relay, struct relay_job *job);
 /* Asks until no part can get further. Returns false if the relay may have been freed. */
 MUST_CHECK bool poll_run_job(struct relay *relay);
-void poll_answered(struct catalog_poll *poll, uint32_t node, struct bytes answer);
+void poll_answered(struct routine_poll *poll, uint32_t node, struct bytes answer);
 void poll_free_parts(struct relay *relay);
 
 /* merge.c */

@@ -100,18 +100,18 @@ static void append_question(struct relay *relay, uint32_t node, struct buf *out)
     switch (job->order.kind) {
     case RELAY_RUN:
     case RELAY_COUNT:
-        buf_append_u8(out, QUESTION_RUN);
+        buf_append_u8(out, POLL_RUN);
         buf_append_bytes(out, buf_bytes(&job->arguments));
         return;
     case RELAY_LIST:
-        buf_append_u8(out, QUESTION_LIST);
+        buf_append_u8(out, POLL_LIST);
         buf_append_u8(out, job->order.type);
         buf_append_u64(out, part->cursor);
         return;
     case RELAY_LIST_IDS:
-        buf_append_u8(out, QUESTION_LIST_IDS);
+        buf_append_u8(out, POLL_LIST_IDS);
         part->cursor = next_id(job, node, part->cursor);
-        for (unsigned i = 0; i < QUESTION_IDS_MAX && part->cursor < job->arguments.size; i++) {
+        for (unsigned i = 0; i < POLL_IDS_MAX && part->cursor < job->arguments.size; i++) {
             buf_append(out, job->arguments.data + part->cursor, sizeof(uint64_t));
             part->cursor = next_id(job, node, part->cursor + sizeof(uint64_t));
         }
@@ -120,13 +120,13 @@ static void append_question(struct relay *relay, uint32_t node, struct buf *out)
     case RELAY_UNPAUSE:
     case RELAY_SETTINGS:
     case RELAY_MONITOR:
-        buf_append_u8(out, QUESTION_STATE);
+        buf_append_u8(out, POLL_STATE);
         part->cursor = server_of(relay)->remote->raised_by;
         buf_append_u64(out, job->version + part->cursor);
         state_append(server_of(relay)->remote, out);
         return;
     case RELAY_TLS:
-        buf_append_u8(out, QUESTION_TLS);
+        buf_append_u8(out, POLL_TLS);
         buf_append_u64(out, relay->session->client.id);
         buf_append_u8(out, part->cursor > 0);
         if (part->cursor++ == 0) {
@@ -134,7 +134,7 @@ static void append_question(struct relay *relay, uint32_t node, struct buf *out)
         }
         return;
     case RELAY_REDIRECT:
-        buf_append_u8(out, QUESTION_REDIRECT);
+        buf_append_u8(out, POLL_REDIRECT);
         buf_append_u64(out, job->order.client_id);
         return;
     }
@@ -192,7 +192,7 @@ static bool has_lost_link(const struct relay *relay, uint32_t node)
            (!link->is_up || link->connection != relay->parts[node].connection);
 }
 
-void poll_answered(struct catalog_poll *poll, uint32_t node, struct bytes answer)
+void poll_answered(struct routine_poll *poll, uint32_t node, struct bytes answer)
 {
     struct relay *relay = container_of(poll, struct relay, poll);
     struct decoder d = decoder_of(answer);
@@ -223,10 +223,11 @@ static void ask(struct relay *relay, uint32_t node)
     append_question(relay, node, &question);
     if (node == own_node(s)) {
         struct buf answer = buf_empty(BUF_UNBOUNDED);
-        server_answer_poll(s, node, buf_bytes(&question), &answer);
+        struct peer_question own = {.node = node, .about = buf_bytes(&question), .text = &answer};
+        (void)server_answer_poll(s, &own);
         poll_answered(&relay->poll, node, buf_bytes(&answer));
         buf_deinit(&answer);
-    } else if (!catalog_poll_ask(&relay->poll, node, buf_bytes(&question))) {
+    } else if (!routine_poll_ask(&relay->poll, node, buf_bytes(&question))) {
         part->asked = 0;
         part->state = PART_FAILED;
     }
@@ -270,12 +271,12 @@ static bool await_answers(struct relay *relay)
     uint64_t until_us = env_now_us(env) + answer_ms(relay) * MS_US;
     uint64_t wait_ms = 1;
     do {
-        if (!catalog_poll_wait(&relay->poll, wait_ms)) {
+        if (!routine_poll_wait(&relay->poll, wait_ms)) {
             return false;
         }
         wait_ms = LOOK_MS;
     } while (has_open_questions(relay, env_now_us(env) >= until_us));
-    return relay->job->order.kind != RELAY_TLS || catalog_poll_wait(&relay->poll, LOOK_MS);
+    return relay->job->order.kind != RELAY_TLS || routine_poll_wait(&relay->poll, LOOK_MS);
 }
 
 /* Asks the nodes within reach whose parts are due. Returns false if there is none. */
@@ -336,7 +337,7 @@ bool poll_run_job(struct relay *relay)
         if (relay->is_too_long || !awaits_link) {
             break;
         }
-        if (!catalog_poll_wait(&relay->poll, LOOK_MS)) {
+        if (!routine_poll_wait(&relay->poll, LOOK_MS)) {
             return false;
         }
     }

@@ -23,7 +23,7 @@ void session_relay_end(struct session *session)
     if (relay == NULL) {
         return;
     }
-    catalog_cancel(&relay->poll.request);
+    routine_cancel(&relay->poll.request);
     poll_free_parts(relay);
     list_drain(link, &relay->jobs) {
         buf_deinit(&job_of(link)->arguments);
@@ -36,7 +36,7 @@ void session_relay_end(struct session *session)
 
 /* ---- running --------------------------------------------------------------------------------- */
 
-static void run_jobs(struct catalog_poll *poll)
+static void run_jobs(struct routine_poll *poll)
 {
     struct relay *relay = container_of(poll, struct relay, poll);
     list_each(link, &relay->jobs) {
@@ -48,7 +48,7 @@ static void run_jobs(struct catalog_poll *poll)
     }
 }
 
-static void on_done(struct catalog_request *request)
+static void on_done(struct routine_request *request)
 {
     struct relay *relay = container_of(request, struct relay, poll.request);
     struct session *session = relay->session;
@@ -70,14 +70,15 @@ static void on_done(struct catalog_request *request)
 static bool start(struct relay *relay)
 {
     struct server *s = relay->session->server;
-    relay->poll = (struct catalog_poll){
+    relay->poll = (struct routine_poll){
         .request = {.prepared = buf_empty(BUF_UNBOUNDED), .done = on_done},
+        .kind = QUESTION_POLL,
         .run = run_jobs,
         .answered = poll_answered,
     };
     relay->retry_until_us =
         env_now_us(s->env) + env_patience_ms(s->env, RETRY_MS, RETRY_TRIPS) * MS_US;
-    if (catalog_poll_start(s->options.catalog, &relay->poll)) {
+    if (routine_poll_start(s->options.routines, &relay->poll)) {
         return true;
     }
     relay->cannot_ask = true;
@@ -168,7 +169,7 @@ static bool reaches_siblings(void *owner, const struct client *client)
 static void copy_command(const struct command_call *call, struct buf *out)
 {
     for (size_t i = 0; i < call->arg_count; i++) {
-        if (out->size + sizeof(uint32_t) + call->args[i].size > QUESTION_RUN_BYTES_MAX) {
+        if (out->size + sizeof(uint32_t) + call->args[i].size > POLL_RUN_BYTES_MAX) {
             buf_clear(out, 0);
             return;
         }

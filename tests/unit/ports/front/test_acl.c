@@ -1,4 +1,4 @@
-/* These tests admit commands by users and leases that the test gives, as the catalog would. */
+/* These tests admit commands by users and leases that the test gives, as gateway/users would. */
 #include "base/level.h"
 #include "base/mem.h"
 #include "gateway/session/internal.h"
@@ -17,7 +17,7 @@
 static struct scene s;
 static struct caller a;
 static struct waiter *waiter;
-static struct catalog_request *preparing;
+static struct routine_request *preparing;
 
 /* ---- fakes ----------------------------------------------------------------------------------- */
 
@@ -47,8 +47,8 @@ void waits_end(struct waits *w, struct waiter *who)
     waiter = who == waiter ? NULL : waiter;
 }
 
-bool catalog_prepare(struct catalog *c,
-                     struct catalog_request *r,
+bool routine_prepare(struct routines *c,
+                     struct routine_request *r,
                      const struct command *command,
                      const struct bytes *args,
                      size_t arg_count)
@@ -61,19 +61,19 @@ bool catalog_prepare(struct catalog *c,
     return false;
 }
 
-void catalog_cancel(struct catalog_request *r)
+void routine_cancel(struct routine_request *r)
 {
     preparing = r == preparing ? NULL : preparing;
 }
 
-bool catalog_poll_start(struct catalog *c, struct catalog_poll *poll)
+bool routine_poll_start(struct routines *c, struct routine_poll *poll)
 {
     (void)c;
     (void)poll;
     return false;
 }
 
-bool catalog_poll_ask(struct catalog_poll *poll, uint32_t node, struct bytes question)
+bool routine_poll_ask(struct routine_poll *poll, uint32_t node, struct bytes question)
 {
     (void)poll;
     (void)node;
@@ -81,23 +81,18 @@ bool catalog_poll_ask(struct catalog_poll *poll, uint32_t node, struct bytes que
     return false;
 }
 
-bool catalog_poll_wait(struct catalog_poll *poll, uint64_t ms)
+bool routine_poll_wait(struct routine_poll *poll, uint64_t ms)
 {
     (void)poll;
     (void)ms;
     return false;
 }
 
-bool catalog_function_only_reads(const struct catalog *c, struct bytes name)
+bool function_only_reads(const struct gateway_scripts *c, struct bytes name)
 {
     (void)c;
     (void)name;
     return false;
-}
-
-bool catalog_has_effect(const struct command *command)
-{
-    return (command->flags & COMMAND_SCRIPT) == 0;
 }
 
 /* ---- the world ------------------------------------------------------------------------------- */
@@ -109,7 +104,7 @@ static struct bytes first_of(const char *text, size_t size)
 
 static void finish_preparing(const char *prepared)
 {
-    struct catalog_request *r = preparing;
+    struct routine_request *r = preparing;
     ensure(r != NULL);
     preparing = NULL;
     buf_append_text(&r->prepared, prepared);
