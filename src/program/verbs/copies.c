@@ -1,7 +1,6 @@
 /* `dougong copies [3|5]` shows or sets how many voters each group has, and waits for the moves. */
 #include <inttypes.h>
 #include <stdio.h>
-#include <unistd.h>
 
 #include "planning/placement/moves.h"
 #include "planning/placement/redundancy.h"
@@ -9,11 +8,12 @@
 #include "program/verbs/usage.h"
 #include "program/verbs/verbs.h"
 
-#define LOOK_US (200u * 1000u)
+#define LOOK_MS 200u
 /* Moves that cannot go on for so long are not waited for. A node restarts within this time. */
 #define STUCK_MS 10000u
 
 struct watch {
+    struct order_watch base;
     uint32_t copies;
     uint32_t said_done; /* the count of groups that was last printed */
     uint64_t moving_ms;
@@ -75,9 +75,10 @@ static void print_setting(const struct map *map)
     (void)puts("");
 }
 
-/* Returns INCOMPLETE while the order is being carried out. */
-static enum status judge(struct watch *w, const struct map *map, struct error *error)
+static enum status judge(struct order_watch *base, const struct map *map)
 {
+    struct watch *w = container_of(base, struct watch, base);
+    struct error *error = &base->asker->error;
     bool is_stuck = ask_now_ms() >= w->moving_ms + STUCK_MS;
     if (map_copies(map) != w->copies && !is_stuck) {
         return STATUS_INCOMPLETE; /* Another node may have answered, which lacks the new map. */
@@ -110,23 +111,6 @@ static enum status judge(struct watch *w, const struct map *map, struct error *e
     return STATUS_INCOMPLETE;
 }
 
-static enum status watch(struct asker *a, uint32_t copies)
-{
-    struct watch w = {.copies = copies, .said_done = UINT32_MAX, .moving_ms = ask_now_ms()};
-    enum status s = STATUS_INCOMPLETE;
-    while (s == STATUS_INCOMPLETE) {
-        struct map *map = NULL;
-        (void)usleep(LOOK_US);
-        s = query_map(a, &map);
-        if (s != STATUS_OK) {
-            return error_wrap(&a->error, s, "the order stands, but cannot be watched");
-        }
-        s = judge(&w, map, &a->error);
-        map_destroy(map);
-    }
-    return s;
-}
-
 static enum status change(struct asker *a, const struct options_copies *o)
 {
     struct question order = {.words = {"DOUGONG", "COPIES", o->text},
@@ -135,7 +119,11 @@ static enum status change(struct asker *a, const struct options_copies *o)
     if (s == STATUS_OK && o->is_detached) {
         (void)printf("the cluster is to keep %s copies; see `dougong moves`\n", o->text);
     } else if (s == STATUS_OK) {
-        s = watch(a, o->copies);
+        struct watch w = {.base = {a, LOOK_MS, .judge = judge},
+                          .copies = o->copies,
+                          .said_done = UINT32_MAX,
+                          .moving_ms = ask_now_ms()};
+        s = query_watch(&w.base);
     }
     return s;
 }

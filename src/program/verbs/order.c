@@ -2,7 +2,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "planning/placement/moves.h"
 #include "program/verbs/net/ask.h"
@@ -11,7 +10,7 @@
 #include "program/verbs/usage.h"
 #include "program/verbs/verbs.h"
 
-#define LOOK_US (200u * 1000u)
+#define LOOK_MS 200u
 /* A node whose copies cannot move gets so long to hand over the groups that it leads. */
 #define HAND_OVER_MS 10000u
 /* A node that is still up after so long is only cut off from the one that is asked. */
@@ -19,20 +18,9 @@
 #define PROGRESS_EVERY_MS 1000u
 #define LINE_BYTES 400u
 
-struct order {
-    struct options_order options;
-    struct asker asker;
-    bool is_removal;
-    int64_t number;
-    char watched[ADDRESS_BYTES]; /* the node that is asked how it goes; empty until one answers */
-    bool has_begun;              /* The watched node has heard of the order. */
-    uint64_t moving_ms;          /* when a copy was last seen to move */
-    uint64_t said_ms;
-    char said[LINE_BYTES];
-};
-
 /* This is what one look at the cluster shows. */
 struct sight {
+    const char *address; /* of the node that has told the state */
     char state[ASK_PRINTABLE_BYTES];
     int64_t replicas;
     int64_t leads;
@@ -45,22 +33,29 @@ struct sight {
     int64_t bytes_per_second; /* of all copies */
 };
 
+struct order {
+    struct order_watch watch;
+    struct options_order options;
+    struct asker asker;
+    bool is_removal;
+    int64_t number;
+    struct sight seen;
+    const char *witness; /* This address of --connect has shown the order last. NULL at first. */
+    uint64_t moving_ms;  /* when a copy was last seen to move */
+    uint64_t said_ms;
+    char said[LINE_BYTES];
+};
+
 /* ---- replies --------------------------------------------------------------------------------- */
 
 /* Sends DOUGONG with this subcommand, and returns the rows of the reply. */
 static enum status ask_rows(struct order *o, const char *what, struct bytes *out_rows)
 {
     struct question q = {.words = {"DOUGONG", what}, .timeout_ms = ASK_TIMEOUT_MS};
-    enum status s = STATUS_OK;
-    if (o->watched[0] == '\0') {
-        s = query_ask_any(&o->asker, &q);
-        (void)snprintf(o->watched, sizeof o->watched, "%s", ask_current(&o->asker));
-    } else {
-        s = query_ask(&o->asker, o->watched, &q);
-    }
+    enum status s = query_ask_any(&o->asker, &q);
     *out_rows = o->asker.rest;
     if (s == STATUS_OK && o->asker.head.type != RESP_TYPE_ARRAY) {
-        return ask_refuse_reply(&o->asker, o->watched);
+        return ask_refuse_reply(&o->asker, ask_current(&o->asker));
     }
     return s;
 }
@@ -87,8 +82,11 @@ static bool has_sibling(const struct order *o, struct bytes rows, struct bytes o
     return false;
 }
 
-/* A node that is removed stops before the end, so its port is watched only if a sibling stays. */
-static void choose_watched(struct order *o, struct bytes rows)
+/*
+ * A node that is removed stops before the end. If it is the current node, and no sibling keeps its
+ * port open, this puts a node that stays in its place in --connect, and returns true.
+ */
+static bool replace_current(struct order *o, struct bytes rows)
 {
     struct bytes row;
     struct bytes other = {0};
@@ -100,13 +98,12 @@ static void choose_watched(struct order *o, struct bytes rows)
             other = show_text(row, "client");
         }
     }
-    if (o->is_removal && is_port_lost && address_port(other) != 0) {
-        (void)snprintf(o->watched,
-                       sizeof o->watched,
-                       "%.*s",
-                       (int)other.size,
-                       (const char *)other.data);
+    if (!o->is_removal || !is_port_lost || address_port(other) == 0) {
+        return false;
     }
+    char *address = o->options.access.nodes.text[o->asker.current];
+    (void)snprintf(address, ADDRESS_BYTES, "%.*s", (int)other.size, (const char *)other.data);
+    return true;
 }
 
 static enum status send_order(struct order *o, const char *address)
@@ -127,18 +124,18 @@ static enum status give(struct order *o)
     if (s != STATUS_OK) {
         return s;
     }
-    choose_watched(o, rows);
+    char asked[ADDRESS_BYTES];
+    memcpy(asked, ask_current(&o->asker), sizeof asked);
     /* A node that has a plain port announces that one, which --tls cannot use. */
-    if (o->asker.tls != NULL && !o->options.is_detached &&
-        strcmp(o->watched, ask_current(&o->asker)) != 0 &&
+    if (replace_current(o, rows) && o->asker.tls != NULL && !o->options.is_detached &&
         ask_rows(o, "NODES", &rows) != STATUS_OK) {
         return error_set(&o->asker.error,
                          STATUS_INVALID,
                          "the removal could not be watched at %s; --connect to a node that stays, "
                          "or give --no-wait",
-                         o->watched);
+                         ask_current(&o->asker));
     }
-    return send_order(o, ask_current(&o->asker));
+    return send_order(o, asked);
 }
 
 /* ---- watching -------------------------------------------------------------------------------- */
@@ -162,12 +159,15 @@ static bool is_guarded(struct bytes move)
            memcmp(reason.data + reason.size - size, MOVE_REASON_GUARDED, size) == 0;
 }
 
-static enum status look(struct order *o, struct sight *out)
+static enum status look(struct order_watch *w)
 {
+    struct order *o = container_of(w, struct order, watch);
+    struct sight *out = &o->seen;
     struct bytes rows;
     struct bytes row;
     *out = (struct sight){.percent = -1, .seconds_left = -1};
     enum status s = ask_rows(o, "NODES", &rows);
+    out->address = ask_current(&o->asker);
     while (s == STATUS_OK && resp_reply_take(&rows, &row)) {
         if (show_number(row, "node") == o->number) {
             ask_printable(show_text(row, "state"), out->state);
@@ -222,7 +222,7 @@ static enum status drop_votes(struct order *o)
                  "lack a voter until the rest of its own is back, replaced or removed\n",
                  o->number);
     o->options.is_forced = true;
-    enum status s = send_order(o, o->watched);
+    enum status s = send_order(o, ask_current(&o->asker));
     o->moving_ms = ask_now_ms();
     return s == STATUS_OK ? STATUS_INCOMPLETE : s;
 }
@@ -255,25 +255,31 @@ static enum status end_stuck(struct order *o, const struct sight *seen)
     return STATUS_OK;
 }
 
-/* Returns INCOMPLETE while the order is being carried out. */
-static enum status judge(struct order *o, const struct sight *seen)
+static enum status judge(struct order_watch *w, const struct map *map)
 {
+    (void)map;
+    struct order *o = container_of(w, struct order, watch);
+    const struct sight *seen = &o->seen;
     bool is_member = strcmp(seen->state, "member") == 0;
-    if (is_member && o->has_begun) {
+    /* Any node but the witness may only be late to hear of the order, so it gets some time. */
+    bool is_witness = seen->address == o->witness;
+    bool is_overdue = o->witness != NULL && ask_now_ms() >= o->moving_ms + DOWN_MS_MAX;
+    if (is_member && (is_witness || is_overdue)) {
         return error_set(&o->asker.error,
                          STATUS_INVALID,
                          "node %" PRId64 " is not drained any more",
                          o->number);
     }
-    o->has_begun = !is_member && seen->state[0] != '\0';
-    if (!o->has_begun) {
+    if (is_member || seen->state[0] == '\0') {
+        ask_turn_to_next(&o->asker);
         return STATUS_INCOMPLETE;
     }
+    o->witness = seen->address;
     if (o->is_removal ? strcmp(seen->state, "gone") == 0 : seen->replicas == 0) {
         (void)printf("node %" PRId64 " is %s\n", o->number, o->is_removal ? "removed" : "drained");
         return STATUS_OK;
     }
-    if (seen->moving > 0 || seen->replicas == 0) {
+    if (seen->moving > 0 || seen->replicas == 0 || !is_witness) {
         o->moving_ms = ask_now_ms();
     }
     uint64_t patience_ms = seen->leads > 0 ? HAND_OVER_MS : PROGRESS_EVERY_MS;
@@ -282,22 +288,6 @@ static enum status judge(struct order *o, const struct sight *seen)
     }
     say_progress(o, seen);
     return STATUS_INCOMPLETE;
-}
-
-static enum status watch(struct order *o)
-{
-    enum status s = STATUS_INCOMPLETE;
-    o->moving_ms = ask_now_ms();
-    while (s == STATUS_INCOMPLETE) {
-        struct sight seen;
-        (void)usleep(LOOK_US);
-        s = look(o, &seen);
-        if (s != STATUS_OK) {
-            return error_wrap(&o->asker.error, s, "the order stands, but cannot be watched");
-        }
-        s = judge(o, &seen);
-    }
-    return s;
 }
 
 int order_run(struct command_line *line)
@@ -317,7 +307,8 @@ int order_run(struct command_line *line)
                      o.number,
                      is_removal ? "removed" : "drained");
     } else if (s == STATUS_OK) {
-        s = watch(&o);
+        o.watch = (struct order_watch){&o.asker, LOOK_MS, look, judge};
+        s = query_watch(&o.watch);
     }
     asker_deinit(&o.asker);
     return usage_exit_status(s, &o.asker.error);

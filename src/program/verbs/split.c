@@ -9,11 +9,13 @@
 #include "program/verbs/usage.h"
 #include "program/verbs/verbs.h"
 
-#define LOOK_US (50u * 1000u)
+#define LOOK_MS 50u
 /* A group gets so long to come to rest, and a planned split so long to end. */
 #define PATIENCE_MS 60000u
 
 struct plan {
+    struct order_watch watch;
+    uint64_t end_ms; /* The verb waits no longer than until then. */
     int64_t parent;
     int64_t child;
     int64_t border;
@@ -32,7 +34,7 @@ static enum status give(struct asker *a, const char *group, struct plan *out)
     }
     s = query_ask(a, ask_current(a), &order);
     while (client_error_of(&a->head) == CLIENT_TRY_AGAIN && ask_now_ms() < end_ms) {
-        (void)usleep(LOOK_US);
+        (void)usleep(LOOK_MS * MS_US);
         s = query_ask(a, ask_current(a), &order);
     }
     if (s != STATUS_OK) {
@@ -48,41 +50,25 @@ static enum status give(struct asker *a, const char *group, struct plan *out)
     return out->child > 0 && out->epoch > 0 ? STATUS_OK : ask_refuse_reply(a, ask_current(a));
 }
 
-/* Returns INCOMPLETE until the plan has ended. The next plan may reuse the child's number. */
-static enum status judge(const struct map *map, const struct plan *p, struct error *error)
+/* The next plan may reuse the child's number, so the epoch tells which plan the map shows. */
+static enum status judge(struct order_watch *w, const struct map *map)
 {
+    const struct plan *p = container_of(w, struct plan, watch);
     bool stands = p->child <= map->group_count && map->groups[p->child].epoch == p->epoch;
     if (stands && p->child < map->group_count) {
         return STATUS_OK;
     }
     if (stands || map->epoch < p->epoch) {
-        return error_set(error,
-                         STATUS_INCOMPLETE,
+        return error_set(&w->asker->error,
+                         ask_now_ms() < p->end_ms ? STATUS_INCOMPLETE : STATUS_BUSY,
                          "the split is planned, but has not ended yet; see `dougong status`");
     }
-    return error_set(error,
+    return error_set(&w->asker->error,
                      STATUS_BUSY,
                      "the split was called off, because group %" PRId64
                      " or one of its nodes was not ready in time, or it has too many named locks;"
                      " nothing has changed",
                      p->parent);
-}
-
-static enum status watch(struct asker *a, const struct plan *p)
-{
-    uint64_t end_ms = ask_now_ms() + PATIENCE_MS;
-    enum status s = STATUS_INCOMPLETE;
-    while (s == STATUS_INCOMPLETE && ask_now_ms() < end_ms) {
-        struct map *map = NULL;
-        (void)usleep(LOOK_US);
-        s = query_map(a, &map);
-        if (s != STATUS_OK) {
-            return error_wrap(&a->error, s, "the order stands, but cannot be watched");
-        }
-        s = judge(map, p, &a->error);
-        map_destroy(map);
-    }
-    return s;
 }
 
 int split_run(struct command_line *line)
@@ -97,7 +83,9 @@ int split_run(struct command_line *line)
     usage_note_repeated(line->repeated);
     enum status s = give(&a, options.group, &p);
     if (s == STATUS_OK && !options.is_detached) {
-        s = watch(&a, &p);
+        p.watch = (struct order_watch){&a, LOOK_MS, .judge = judge};
+        p.end_ms = ask_now_ms() + PATIENCE_MS;
+        s = query_watch(&p.watch);
     }
     if (s == STATUS_OK) {
         (void)printf("group %" PRId64 " %s its slots from %" PRId64 " on to group %" PRId64 "\n",

@@ -3,6 +3,7 @@
 
 import itertools
 import re
+import select
 import socket
 import subprocess
 import tempfile
@@ -65,6 +66,46 @@ def test_a_drained_node_serves_without_copies() -> None:
     cluster.wait_placed(lambda row: len(row["replicas"]) == 4, "four copies again")
     cluster.wait_healthy()
     history.finish()
+
+
+def watch_through_the_next_address(verb: str, outcome: str) -> None:
+    """The first address is a relay, which goes away as soon as it has passed the order on."""
+    cluster = Members(4).start()
+    cluster.wait_healthy()
+    first, second, _, target = cluster.nodes
+    with socket.create_server(("127.0.0.1", 0)) as relay:
+        relay.settimeout(SETTLE_SECONDS)
+        addresses = f"127.0.0.1:{relay.getsockname()[1]},{second.address()}"
+        words = [first.binary, verb, str(target.number), "--connect", addresses]
+        tool = subprocess.Popen(words, stdout=subprocess.PIPE, preexec_fn=die_with_parent)
+        while verb.upper().encode() not in pass_on(relay.accept()[0], first):
+            pass
+    check_says(
+        tool.communicate(timeout=SETTLE_SECONDS)[0].decode(), f"node {target.number} is {outcome}"
+    )
+    check_eq(tool.returncode, 0, "the exit status")
+
+
+def pass_on(tool: socket.socket, node: Member) -> bytes:
+    """Connects the tool with the node until one hangs up, and returns what the tool has sent."""
+    sent = b""
+    with tool, socket.create_connection(("127.0.0.1", node.port)) as server:
+        while True:
+            source = select.select([tool, server], [], [], SETTLE_SECONDS)[0][0]
+            data = source.recv(64 * KIB)
+            if not data:
+                return sent
+            sent += data if source is tool else b""
+            (server if source is tool else tool).sendall(data)
+
+
+def test_drain_turns_to_the_next_address() -> None:
+    watch_through_the_next_address("drain", "drained")
+
+
+@long("src/program/verbs/order", "src/program/verbs/query")
+def test_remove_turns_to_the_next_address() -> None:
+    watch_through_the_next_address("remove", "removed")
 
 
 def test_the_transaction_of_a_removed_node_is_ended() -> None:
