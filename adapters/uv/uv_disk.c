@@ -20,6 +20,7 @@
 #include "base/mem.h"
 #include "uv_env.h"
 #include "uv_internal.h"
+#include "uv_yield.h"
 
 /* Only the owner may access the data. */
 #define DIR_MODE 0700
@@ -457,7 +458,7 @@ enum status uv_disk_rename(struct env *env, const char *from, const char *to)
 enum status uv_disk_remove(struct env *env, const char *path)
 {
     (void)env;
-    if (unlink(path) != 0) {
+    if (uv_yield_unlink(path) != 0) {
         return failed_name("unlink", path, errno);
     }
     return STATUS_OK;

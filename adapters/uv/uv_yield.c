@@ -48,7 +48,11 @@ static void sleep_us(uint64_t us)
 
 void uv_yield_reset(void)
 {
-    static const struct yield_scheduler scheduler = {now_us, cpu_us, offer_core, sleep_us};
+    static const struct yield_scheduler scheduler = {now_us,
+                                                     cpu_us,
+                                                     offer_core,
+                                                     sleep_us,
+                                                     uv_yield_unlink};
     yield_reset(&scheduler);
     yield_begin(YIELD_NEVER);
 }
@@ -83,16 +87,16 @@ static void shrink(int fd)
     }
 }
 
-int uv_yield_unlink(const char *path, int (*remove_name)(const char *path))
+int uv_yield_unlink(const char *path)
 {
     struct stat about;
     bool is_gradual = yield_is_wanted() && lstat(path, &about) == 0 && S_ISREG(about.st_mode) &&
                       about.st_size > FREE_STEP_BYTES;
     int fd = is_gradual ? open(path, O_WRONLY | O_CLOEXEC | O_NOFOLLOW) : -1;
     if (fd < 0) {
-        return remove_name(path);
+        return unlink(path);
     }
-    int error = remove_name(path) == 0 ? 0 : errno;
+    int error = unlink(path) == 0 ? 0 : errno;
     int parent = error == 0 ? open_parent(path) : -1;
     if (parent >= 0) {
         /* A loss of power must not bring the name back with only a part of the file. */

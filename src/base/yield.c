@@ -122,3 +122,9 @@ void yield_after_row(unsigned (*own_share)(void *owner), void *owner)
         end_step_if_due(own_share, owner);
     }
 }
+
+bool yield_remove_file(const char *path)
+{
+    const struct yield_scheduler *s = atomic_load(&installed);
+    return s != NULL && s->remove_file != NULL && s->remove_file(path) == 0;
+}

@@ -36,6 +36,7 @@ struct yield_scheduler {
     uint64_t (*cpu_us)(void);
     void (*offer_core)(void);
     void (*sleep)(uint64_t us);
+    int (*remove_file)(const char *path); /* It works like unlink(2), and may be NULL. */
 };
 
 /* Gives all work the full share. The scheduler must be static, or NULL. */
@@ -55,5 +56,7 @@ void yield_point(void);
  * debt that the node does not, `own_share` returns the share for it. It may be NULL.
  */
 void yield_after_row(unsigned (*own_share)(void *owner), void *owner);
+/* Removes a file, and frees it in steps. Returns false if it fails or there is no scheduler. */
+bool yield_remove_file(const char *path);
 
 #endif

@@ -39,6 +39,11 @@ int fdatasync(int fd)
     return is_file_refused("fdatasync", fd) ? -1 : (int)syscall(SYS_fdatasync, fd);
 }
 
+int fsync(int fd)
+{
+    return is_file_refused("fsync", fd) ? -1 : (int)syscall(SYS_fsync, fd);
+}
+
 /* These come from fcntl.h, which would also declare open with a variable number of arguments. */
 #define IN_WORKING_DIRECTORY (-100)
 #define CREATES 0100

@@ -3,6 +3,7 @@
 #define TESTS_FAKE_SCHEDULER_H
 
 #include <stdatomic.h>
+#include <stddef.h>
 
 #include "base/yield.h"
 
@@ -43,7 +44,8 @@ static inline void machine_start(uint64_t work_us, uint64_t rival_us, unsigned s
     static const struct yield_scheduler scheduler = {machine_now_us,
                                                      machine_cpu_us,
                                                      machine_offer_core,
-                                                     machine_sleep};
+                                                     machine_sleep,
+                                                     .remove_file = NULL};
     machine = (struct fake_machine){.work_us = work_us, .rival_us = rival_us};
     yield_reset(&scheduler);
     yield_set_share(YIELD_WRITE, share);

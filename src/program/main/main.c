@@ -23,7 +23,6 @@
 #include "program/main/local.h"
 #include "program/main/memory.h"
 #include "program/main/process.h"
-#include "program/main/quota.h"
 #include "program/main/rekey.h"
 #include "program/main/rescue.h"
 #include "program/main/siblings/supervisor.h"
@@ -329,7 +328,6 @@ static int serve(struct command_line *line)
     if (getpid() == 1) {
         (void)signal(SIGCHLD, SIG_IGN); /* The orphans of a container would stay zombies. */
     }
-    quota_report_as_full_disk();
     struct configuration c;
     int exit_status = EXIT_USAGE;
     if (configuration_load(&c, line->count, line->args)) {

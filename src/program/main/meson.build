@@ -47,7 +47,6 @@ main_dep = declare_dependency(
 main_sources = files(
     'large_blocks.c',
     'main.c',
-    'quota.c',
 )
 manual_sources = files(
     'manual.c',

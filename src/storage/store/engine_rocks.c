@@ -3,6 +3,7 @@
  * stays in memory until its memtable is flushed. Memtables are flushed whole and in order, so a
  * crash leaves a prefix of the batches.
  */
+#include <errno.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -53,7 +54,7 @@ static bool starts_with(const char *text, const char *with)
 static enum status status_from_rocks(const char *failure)
 {
     /* A write that has waited for a compaction without space is called incomplete too. */
-    if (strstr(failure, NO_SPACE_TEXT) != NULL) {
+    if (strstr(failure, NO_SPACE_TEXT) != NULL || strstr(failure, strerror(EDQUOT)) != NULL) {
         return STATUS_NO_SPACE;
     }
     if (starts_with(failure, "Result incomplete") || starts_with(failure, "Operation timed out")) {
@@ -583,7 +584,7 @@ static void rocks_destroy(struct store_engine *base)
     rocksdb_readoptions_destroy(e->read_once);
     rocksdb_writeoptions_destroy(e->write);
     rocksdb_flushoptions_destroy(e->flush);
-    rocks_encryption_deinit(e->options);
+    rocks_files_deinit(e->options);
     rocksdb_options_destroy(e->options);
     rocksdb_cache_destroy(e->cache);
     rocks_compact_deinit(e);
@@ -631,8 +632,8 @@ enum status store_engine_rocks_create(const struct store_rocks_options *options,
     rocks_flush_init(e->flush);
     if (options->data_key != NULL) {
         e->data_key = *options->data_key;
-        rocks_encryption_init(e->options, &e->data_key);
     }
+    rocks_files_init(e->options, options->data_key != NULL ? &e->data_key : NULL);
     char *failure = NULL;
     e->db = rocksdb_open(e->options, options->dir, &failure);
     if (failure == NULL && !options->is_temporary) {

@@ -6,7 +6,7 @@
 
 #include "security/cipher/cipher.h"
 #include "storage/store/engine.h"
-#include "storage/store/engine_rocks_encryption.h"
+#include "storage/store/engine_rocks_files.h"
 
 #define FAILURE_BYTES 512u
 

@@ -20,7 +20,7 @@ store_lib = static_library(
         'engine_mem.c',
         'engine_rocks.c',
         'engine_rocks_compact.c',
-        'engine_rocks_encryption.cc',
+        'engine_rocks_files.cc',
         'engine_rocks_flush.cc',
         'engine_rocks_options.c',
         'engine_rocks_orphans.c',

@@ -16,9 +16,9 @@ WAIT_SECONDS = 60
 class QuotaNode(Server):
     """While the file `switch` exists, `call` fails for files with `path` in their names."""
 
-    def __init__(self, call, path):
+    def __init__(self, call, path, *options):
         small = ["--log-size", "2mb", "--cache-memory", "16mb", "--disk-reserve", "16mb"]
-        super().__init__(node_options=small)
+        super().__init__(node_options=[*small, *options])
         self.switch = Path(temp_dir(), "reached")
         self.preloaded = self.switch.with_name("quota.so")
         self.refused = [f"QUOTA_CALL={call}", f"QUOTA_PATH={path}"]
@@ -30,8 +30,8 @@ class QuotaNode(Server):
         return ["env", *preload, *self.refused, *super().argv()]
 
 
-def outlast(call, path):
-    node = QuotaNode(call, path).start()
+def outlast(call, path, *options):
+    node = QuotaNode(call, path, *options).start()
     acknowledged = []
 
     def write():
@@ -61,11 +61,19 @@ def test_a_quota_on_writing_tables():
     outlast("write", ".sst")
 
 
-@long("src/storage/store/", "src/program/main/quota", "src/cluster/disk/")
+@long("src/storage/store/", "src/cluster/disk/")
 def test_a_quota_on_other_calls():
     outlast("open", ".sst")
     outlast("fdatasync", ".sst")
     outlast("write", "MANIFEST")
+    outlast("fsync", "/store")
+
+
+@long("src/storage/store/")
+def test_a_quota_on_an_encrypted_store():
+    key = "--data-key-command", "echo " + "0123456789abcdef" * 4
+    outlast("write", ".sst", *key)
+    outlast("open", ".sst", *key)
 
 
 def test_a_start_gives_up_the_reserve():

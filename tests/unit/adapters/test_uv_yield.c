@@ -41,13 +41,13 @@ static off_t remove_file(unsigned share, enum other_use use, int error)
     CHECK(use != USE_NAME || link(path, other) == 0);
     sync_error = error;
     machine_start(YIELD_STEP_US, 0, share);
-    int result = uv_yield_unlink(path, unlink) == 0 ? 0 : errno;
+    int result = uv_yield_unlink(path) == 0 ? 0 : errno;
     struct stat about;
     CHECK_EQ(fstat(fd, &about), 0);
     (void)close(fd);
     (void)unlink(other);
     CHECK_EQ(result, error);
-    CHECK(uv_yield_unlink(path, unlink) != 0 && errno == ENOENT);
+    CHECK(uv_yield_unlink(path) != 0 && errno == ENOENT);
     return about.st_size;
 }
 

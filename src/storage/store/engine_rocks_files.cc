@@ -1,8 +1,12 @@
-/* RocksDB encrypts only through classes of C++. These connect it with file_cipher.c. */
+/*
+ * RocksDB's file system has two layers of ours. The lower one handles quotas and removals. The
+ * upper one, which only an encrypted store has, connects RocksDB with file_cipher.c.
+ */
 #include <rocksdb/env_encryption.h>
 
 extern "C" {
-#include "storage/store/engine_rocks_encryption.h"
+#include "base/yield.h"
+#include "storage/store/engine_rocks_files.h"
 #include "storage/store/file_cipher.h"
 }
 
@@ -11,6 +15,99 @@ using std::string;
 
 // NOLINTBEGIN(readability-named-parameter): RocksDB passes much that is not needed.
 namespace {
+
+/*
+ * RocksDB recovers from ENOSPC by itself, but after EDQUOT it refuses all writes for good. So the
+ * calls with which an open database takes space report a quota as a full disk (STORE-8).
+ */
+IOStatus quota_as_full(IOStatus s)
+{
+    if (s.IsIOError() && s.ToString().find(strerror(EDQUOT)) != string::npos) {
+        s = IOStatus::NoSpace(s.getState());
+        s.SetRetryable(true);
+    }
+    return s;
+}
+
+/* NFS reports a quota only when the data reaches the server, which may be as late as Close. */
+struct QuotaFile : FSWritableFileOwnerWrapper {
+    using FSWritableFileOwnerWrapper::Append;
+    using FSWritableFileOwnerWrapper::FSWritableFileOwnerWrapper;
+
+    IOStatus Append(const Slice &data, const IOOptions &o, IODebugContext *d) override
+    {
+        return quota_as_full(target()->Append(data, o, d));
+    }
+    IOStatus RangeSync(uint64_t at, uint64_t size, const IOOptions &o, IODebugContext *d) override
+    {
+        return quota_as_full(target()->RangeSync(at, size, o, d));
+    }
+    IOStatus Sync(const IOOptions &o, IODebugContext *d) override
+    {
+        return quota_as_full(target()->Sync(o, d));
+    }
+    IOStatus Fsync(const IOOptions &o, IODebugContext *d) override
+    {
+        return quota_as_full(target()->Fsync(o, d));
+    }
+    IOStatus Close(const IOOptions &o, IODebugContext *d) override
+    {
+        return quota_as_full(target()->Close(o, d));
+    }
+};
+
+struct QuotaDirectory : FSDirectoryWrapper {
+    using FSDirectoryWrapper::FSDirectoryWrapper;
+
+    IOStatus FsyncWithDirOptions(const IOOptions &o,
+                                 IODebugContext *d,
+                                 const DirFsyncOptions &why) override
+    {
+        return quota_as_full(FSDirectoryWrapper::FsyncWithDirOptions(o, d, why));
+    }
+};
+
+template <class Wrapper, class File> IOStatus wrap(const IOStatus &s, std::unique_ptr<File> *file)
+{
+    if (s.ok()) {
+        *file = std::make_unique<Wrapper>(std::move(*file));
+    }
+    return quota_as_full(s);
+}
+
+struct DiskFiles : FileSystemWrapper {
+    using FileSystemWrapper::FileSystemWrapper;
+
+    const char *Name() const override
+    {
+        return "dougong.disk";
+    }
+    IOStatus NewWritableFile(const string &path,
+                             const FileOptions &o,
+                             std::unique_ptr<FSWritableFile> *out,
+                             IODebugContext *d) override
+    {
+        return wrap<QuotaFile>(target()->NewWritableFile(path, o, out, d), out);
+    }
+    IOStatus NewDirectory(const string &path,
+                          const IOOptions &o,
+                          std::unique_ptr<FSDirectory> *out,
+                          IODebugContext *d) override
+    {
+        return wrap<QuotaDirectory>(target()->NewDirectory(path, o, out, d), out);
+    }
+    IOStatus RenameFile(const string &from,
+                        const string &to,
+                        const IOOptions &o,
+                        IODebugContext *d) override
+    {
+        return quota_as_full(target()->RenameFile(from, to, o, d));
+    }
+    IOStatus DeleteFile(const string &path, const IOOptions &o, IODebugContext *d) override
+    {
+        return yield_remove_file(path.c_str()) ? IOStatus::OK() : target()->DeleteFile(path, o, d);
+    }
+};
 
 struct Stream : BlockAccessCipherStream {
     std::shared_ptr<file_cipher> cipher;
@@ -86,7 +183,7 @@ struct Silence : Logger {
 };
 
 /* This mends three faults of RocksDB's encrypted file system. */
-struct Files : FileSystemWrapper {
+struct EncryptedFiles : FileSystemWrapper {
     using FileSystemWrapper::FileSystemWrapper;
 
     const char *Name() const override
@@ -138,23 +235,22 @@ Env *&env_of(rocksdb_options_t *options)
 } // namespace
 // NOLINTEND(readability-named-parameter)
 
-void rocks_encryption_init(rocksdb_options_t *options, const cipher_key *data_key)
+void rocks_files_init(rocksdb_options_t *options, const cipher_key *data_key)
 {
     /* RocksDB does not promise that the options of its C interface begin with those of C++. */
     if (env_of(options) != Env::Default()) {
         std::terminate();
     }
+    std::shared_ptr<FileSystem> files = std::make_shared<DiskFiles>(FileSystem::Default());
     if (data_key != nullptr) {
         auto provider = std::make_shared<Provider>();
         provider->data_key = data_key;
-        auto files = std::make_shared<Files>(NewEncryptedFS(FileSystem::Default(), provider));
-        env_of(options) = NewCompositeEnv(files).release();
+        files = std::make_shared<EncryptedFiles>(NewEncryptedFS(files, provider));
     }
+    env_of(options) = NewCompositeEnv(files).release();
 }
 
-void rocks_encryption_deinit(rocksdb_options_t *options)
+void rocks_files_deinit(rocksdb_options_t *options)
 {
-    if (env_of(options) != Env::Default()) {
-        delete env_of(options);
-    }
+    delete env_of(options);
 }
