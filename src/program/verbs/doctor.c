@@ -454,10 +454,10 @@ static enum status show(struct asker *a, const struct diagnosis *d, const struct
     buf_clear(&a->reply, 0);
     if (o->is_json) {
         diagnosis_write(d, 3, &a->reply);
-        return query_show(a, true, o->is_watching);
+        return query_show(a, true, false, o->is_watching);
     }
     diagnosis_print(d, &a->reply);
-    return query_print(buf_bytes(&a->reply), o->is_watching, &a->error);
+    return query_print(a, buf_bytes(&a->reply), isatty(STDOUT_FILENO), o->is_watching);
 }
 
 static enum status examine(struct asker *a,

@@ -18,10 +18,11 @@ static const struct query {
     const char *command;
     const char *subcommand; /* NULL if there is none */
     bool needs_key;         /* The key follows the subcommand. */
+    bool fits_terminal;
 } queries[] = {
-    {.verb = "status", .command = "DOUGONG", .subcommand = "STATUS"},
-    {.verb = "nodes", .command = "DOUGONG", .subcommand = "NODES"},
-    {.verb = "groups", .command = "DOUGONG", .subcommand = "GROUPS"},
+    {.verb = "status", .command = "DOUGONG", .subcommand = "STATUS", .fits_terminal = true},
+    {.verb = "nodes", .command = "DOUGONG", .subcommand = "NODES", .fits_terminal = true},
+    {.verb = "groups", .command = "DOUGONG", .subcommand = "GROUPS", .fits_terminal = true},
     {.verb = "transactions", .command = "DOUGONG", .subcommand = "TRANSACTIONS"},
     {.verb = "moves", .command = "DOUGONG", .subcommand = "MOVES"},
     {.verb = "locks", .command = "DOUGONG", .subcommand = "LOCKS"},
@@ -149,29 +150,34 @@ enum status query_find_node(struct bytes rows,
                                              : "several nodes have had this address");
 }
 
-enum status query_print(struct bytes text, bool clears_screen, struct error *error)
+enum status query_print(struct asker *a, struct bytes text, bool fits, bool clears)
 {
-    if (clears_screen && isatty(STDOUT_FILENO)) {
+    if (clears && isatty(STDOUT_FILENO)) {
         (void)fputs(CLEAR_SCREEN, stdout);
     }
-    if (fwrite(text.data, 1, text.size, stdout) != text.size || fflush(stdout) != 0) {
-        return error_set(error, STATUS_IO, "standard output takes nothing more");
+    struct buf wrapped = buf_empty(BUF_UNBOUNDED);
+    if (fits) {
+        show_wrapped(text, &wrapped);
+        text = buf_bytes(&wrapped);
     }
-    return STATUS_OK;
+    bool is_out = fwrite(text.data, 1, text.size, stdout) == text.size && fflush(stdout) == 0;
+    buf_deinit(&wrapped);
+    return is_out ? STATUS_OK
+                  : error_set(&a->error, STATUS_IO, "standard output takes nothing more");
 }
 
-enum status query_show(struct asker *a, bool is_json, bool is_watching)
+enum status query_show(struct asker *a, bool is_json, bool fits, bool is_watching)
 {
     struct bytes reply = buf_bytes(&a->reply);
     struct buf out = buf_empty(BUF_UNBOUNDED);
-    enum status s = is_json ? resp_to_json(reply, &out) : show_table(reply, &out);
+    enum status s = is_json ? resp_to_json(reply, &out) : show_table(reply, fits, &out);
     if (s != STATUS_OK) {
         s = error_set(&a->error,
                       s,
                       "%s: this reply cannot be shown; is it a dougong node of this version?",
                       ask_current(a));
     } else {
-        s = query_print(buf_bytes(&out), is_watching && !is_json, &a->error);
+        s = query_print(a, buf_bytes(&out), fits && !is_json, is_watching && !is_json);
     }
     buf_deinit(&out);
     return s;
@@ -203,9 +209,10 @@ int query_run(struct command_line *line)
     struct question q = {.words = {query->command, query->subcommand, options.key},
                          .timeout_ms = ASK_TIMEOUT_MS};
     enum status s = STATUS_OK;
+    bool fits = query->fits_terminal && isatty(STDOUT_FILENO);
     do {
         s = query_ask_any(&a, &q);
-        s = s == STATUS_OK ? query_show(&a, options.is_json, options.is_watching) : s;
+        s = s == STATUS_OK ? query_show(&a, options.is_json, fits, options.is_watching) : s;
     } while (s == STATUS_OK && options.is_watching && sleep(QUERY_WATCH_SECONDS) == 0);
     asker_deinit(&a);
     return usage_exit_status(s, &a.error);

@@ -45,10 +45,10 @@ struct order_watch {
 /* Returns the final status of `judge`, or an error once no address of --connect answers. */
 MUST_CHECK enum status query_watch(struct order_watch *w);
 
-/* Only a terminal is cleared. */
-MUST_CHECK enum status query_print(struct bytes text, bool clears_screen, struct error *error);
-/* Prints a->reply, which is from the current node, as a table or as JSON. */
-MUST_CHECK enum status query_show(struct asker *a, bool is_json, bool is_watching);
+/* With `fits`, long lines are wrapped. Only a terminal is cleared. */
+MUST_CHECK enum status query_print(struct asker *a, struct bytes text, bool fits, bool clears);
+/* Prints the current node's a->reply as JSON or as a table, which `fits` makes for a terminal. */
+MUST_CHECK enum status query_show(struct asker *a, bool is_json, bool fits, bool is_watching);
 /* Finds a node by its number or an address, in the rows of DOUGONG NODES. A number is not checked.
  */
 MUST_CHECK enum status query_find_node(struct bytes rows,

@@ -260,7 +260,7 @@ static enum status print(struct ring *r)
     buf_clear(&r->asker.reply, ASK_REPLY_BYTES_MAX);
     resp_write_array(&r->asker.reply, r->row_count);
     buf_append(&r->asker.reply, r->rows.data, r->rows.size);
-    return query_show(&r->asker, r->options.is_json, false);
+    return query_show(&r->asker, r->options.is_json, false, false);
 }
 
 static enum status run(struct ring *r)

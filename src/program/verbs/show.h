@@ -11,12 +11,18 @@
 #include "base/protocol/resp_reply.h"
 #include "base/status.h"
 
+/* Output for a terminal has at most this many characters on a line. */
+#define SHOW_WIDTH 100u
+
 /*
  * Appends a table. An array of maps gives a header of field names and one line per map. A single
  * map gives one line per field. Values must be scalars or arrays of scalars. Null and "" are shown
- * as "-", and control characters and invalid UTF-8 as \xXX.
+ * as "-", and control characters and invalid UTF-8 as \xXX. For a terminal, headings are short,
+ * sizes have units, and a wide table is divided. A single long cell is left to show_wrapped.
  */
-MUST_CHECK enum status show_table(struct bytes reply, struct buf *out);
+MUST_CHECK enum status show_table(struct bytes reply, bool is_for_terminal, struct buf *out);
+/* Appends whole lines, and wraps the long ones, except within a command in backquotes. */
+void show_wrapped(struct bytes text, struct buf *out);
 
 /*
  * Finds a scalar field in a map reply. Returns NOT_FOUND if there is none or the reply is not a

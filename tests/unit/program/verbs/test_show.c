@@ -20,6 +20,20 @@ static void check_shown(enum status (*show)(struct bytes reply, struct buf *out)
     buf_deinit(&out);
 }
 
+static enum status show_piped(struct bytes reply, struct buf *out)
+{
+    return show_table(reply, false, out);
+}
+
+static enum status show_on_terminal(struct bytes reply, struct buf *out)
+{
+    struct buf table = buf_empty(BUF_UNBOUNDED);
+    enum status s = show_table(reply, true, &table);
+    show_wrapped(buf_bytes(&table), out);
+    buf_deinit(&table);
+    return s;
+}
+
 TEST(json_of_each_type)
 {
     static const struct {
@@ -119,7 +133,7 @@ TEST(text_is_escaped)
         buf_init(&map, 1024);
         buf_append_text(&map, "%1\r\n+k\r\n");
         buf_append_bytes(&map, buf_bytes(&text));
-        check_shown(show_table, buf_bytes(&map), (const char *)wanted.data);
+        check_shown(show_piped, buf_bytes(&map), (const char *)wanted.data);
         buf_deinit(&map);
         buf_deinit(&wanted);
         buf_deinit(&text);
@@ -184,7 +198,7 @@ TEST(tables)
         {"*1\r\n%1\r\n+a\r\n:1\r\n+more\r\n", MALFORMED},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        check_shown(show_table, bytes_of_text(cases[i].reply), cases[i].table);
+        check_shown(show_piped, bytes_of_text(cases[i].reply), cases[i].table);
     }
 }
 
@@ -200,10 +214,47 @@ TEST(tables_have_a_width)
         }
         struct buf out;
         buf_init(&out, 4096);
-        CHECK_EQ(show_table(buf_bytes(&reply), &out), columns == 32 ? STATUS_OK : STATUS_MALFORMED);
+        CHECK_EQ(show_piped(buf_bytes(&reply), &out), columns == 32 ? STATUS_OK : STATUS_MALFORMED);
         buf_deinit(&out);
         buf_deinit(&reply);
     }
+}
+
+TEST(only_a_terminal_gets_units_and_a_table_of_details)
+{
+    struct bytes reply = bytes_of_text("*1\r\n%5\r\n+node\r\n:1\r\n+zone\r\n+a\r\n"
+                                       "+disk_full\r\n#f\r\n+bytes\r\n:1536\r\n+new\r\n_\r\n");
+    check_shown(show_piped,
+                reply,
+                "NODE  ZONE  DISK_FULL  BYTES  NEW\n"
+                "1     a     no         1536   -\n");
+    check_shown(show_on_terminal,
+                reply,
+                "NODE  SIZE     NEW\n"
+                "1     1.5 KiB  -\n"
+                "\n"
+                "NODE  ZONE\n"
+                "1     a\n");
+}
+
+#define TIMES_9(text) text text text text text text text text text
+#define X90 TIMES_9("xxxxxxxxxx")
+#define CHECK_WRAPS(value, lines)                                                                  \
+    check_shown(show_on_terminal,                                                                  \
+                bytes_of_text("%1\r\n+k\r\n+" value "\r\n"),                                       \
+                "FIELD  VALUE\nk      " lines "\n")
+#define NEXT "\n       "
+
+TEST(long_values_wrap_under_their_column)
+{
+    CHECK_WRAPS(X90 " ab", X90 " ab");
+    CHECK_WRAPS(X90 " abc", X90 NEXT "abc");
+    CHECK_WRAPS(X90 " ab c", X90 " ab" NEXT "c");
+    CHECK_WRAPS(X90 ",10,11", X90 "," NEXT "10,11");
+    CHECK_WRAPS(X90 "abéé", X90 "abé" NEXT "é");
+    CHECK_WRAPS(X90 " `a b`", X90 NEXT "`a b`");
+    CHECK_WRAPS(X90 " `a b", X90 " `a" NEXT "b");
+    CHECK_WRAPS("`" X90 " a b c` d", "`" X90 " a b c`" NEXT "d");
 }
 
 TEST(fields)
