@@ -66,8 +66,12 @@ class Verb:
     summary: str
     about: str
     behind: str
+    heading: str  # Only the first verb of a group has one.
     options: list[Option] = dataclasses.field(default_factory=list)
     outcomes: list[list[str]] = dataclasses.field(default_factory=list)
+
+    def cells(self) -> list[str]:
+        return [self.heading, f"[`{self.name}`](#{self.name})", f"It {inline(self.summary)}."]
 
     def connecting(self) -> list[Option]:
         names = [option.name for option in self.options]
@@ -86,8 +90,8 @@ def verbs() -> dict[str, Verb]:
     for line in subprocess.check_output([ROOT / PROGRAM, "tables"], text=True).splitlines():
         kind, *fields = line.split("\t")
         if kind == "verb":
-            name, usage, summary, about, behind = fields
-            found.append(Verb(name, usage, summary, about, behind))
+            name, usage, summary, about, behind, heading = fields
+            found.append(Verb(name, usage, summary, about, behind, heading))
             topic = ""
         elif kind == "topic":
             topic = fields[0]
@@ -129,8 +133,8 @@ def tools_page() -> list[str]:
         TOOLS_INTRODUCTION,
         paragraph(program.behind),
         table(
-            ["Verb", "What it does"],
-            ([f"[`{verb.name}`](#{verb.name})", f"It {inline(verb.summary)}."] for verb in named),
+            ["Purpose", "Verb", "What it does"],
+            (verb.cells() for verb in named),
         ),
         "## Connecting",
         "Most verbs talk to a running node, and take these options.",

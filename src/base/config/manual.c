@@ -17,6 +17,7 @@ struct outcome {
 
 /* The texts contain the line breaks that --help shows. */
 struct verb {
+    const char *heading; /* Only the first verb of each group in the list has one. */
     const char *name;
     const char *usage;   /* what follows the name */
     const char *summary; /* its line in the list of verbs */
@@ -142,6 +143,7 @@ static const char about_values[] =
 /* Neighbours with the same options share a section of the man page. */
 static const struct verb verbs[] = {
     {
+        .heading = "Run",
         .name = "server",
         .usage = " --data DIR [options]",
         .summary = "runs a node, or several",
@@ -166,6 +168,43 @@ static const struct verb verbs[] = {
         .outcomes = local_outcomes,
     },
     {
+        .name = "init",
+        .usage = " [options]",
+        .summary = "founds the cluster of nodes that have --await-init",
+        .about = "lets new nodes with --await-init found their cluster, and waits until they\n"
+                 "have. Run it once, beside one founder. Never run it at each start: after a loss\n"
+                 "of volumes it could found a second cluster.\n",
+        .options = options_init_table,
+    },
+    {
+        .name = "cert",
+        .usage = " --dir DIR [options]",
+        .summary = "makes certificates for TLS",
+        .about =
+            "makes certificates for TLS, signed by the authority in DIR/ca.crt and DIR/ca.key,\n"
+            "which is made first if it is missing. Only --renew overwrites certificates.\n",
+        .options = options_cert_table,
+    },
+    {
+        .name = "lock",
+        .usage = " NAME [options] -- COMMAND [ARGUMENT...]",
+        .summary = "runs a command while it holds a named lock",
+        .about =
+            "takes a named lock, runs the command with the fencing token in DOUGONG_TOKEN and\n"
+            "the name in DOUGONG_LOCK, and releases the lock. If the lease cannot be renewed,\n"
+            "the command and all that it has started are ended before the lease can lapse.\n",
+        .options = options_lock_table,
+        .outcomes = lock_outcomes,
+    },
+    {
+        .name = "help",
+        .usage = " [VERB]",
+        .summary = "lists the verbs, or explains one, as does VERB --help",
+        .options = no_options,
+    },
+    {.name = "version", .usage = "", .summary = "prints the version", .options = no_options},
+    {
+        .heading = "Inspect",
         .name = "status",
         .usage = " [options]",
         .summary = "shows who a node is and whether the cluster is healthy",
@@ -217,6 +256,7 @@ static const struct verb verbs[] = {
         .options = options_ring_table,
     },
     {
+        .heading = "Change",
         .name = "drain",
         .usage = " NODE [options]",
         .summary = "moves the copies and leaderships off a node",
@@ -246,16 +286,6 @@ static const struct verb verbs[] = {
         .outcomes = copies_outcomes,
     },
     {
-        .name = "recover",
-        .usage = " NODE... [options]",
-        .summary = "repairs the groups that have lost their majority",
-        .about = "says what may be lost with these nodes. With --accept-loss it removes them, and\n"
-                 "repairs each group without a majority from its best survivor, while the others\n"
-                 "serve. All other nodes must run. It can be repeated after an interruption.\n",
-        .options = options_recover_table,
-        .outcomes = recover_outcomes,
-    },
-    {
         .name = "prefer",
         .usage = " [ZONE] [options]",
         .summary = "keeps the leaders in one zone",
@@ -272,46 +302,6 @@ static const struct verb verbs[] = {
         .options = options_split_table,
     },
     {
-        .name = "lock",
-        .usage = " NAME [options] -- COMMAND [ARGUMENT...]",
-        .summary = "runs a command while it holds a named lock",
-        .about =
-            "takes a named lock, runs the command with the fencing token in DOUGONG_TOKEN and\n"
-            "the name in DOUGONG_LOCK, and releases the lock. If the lease cannot be renewed,\n"
-            "the command and all that it has started are ended before the lease can lapse.\n",
-        .options = options_lock_table,
-        .outcomes = lock_outcomes,
-    },
-    {
-        .name = "cert",
-        .usage = " --dir DIR [options]",
-        .summary = "makes certificates for TLS",
-        .about =
-            "makes certificates for TLS, signed by the authority in DIR/ca.crt and DIR/ca.key,\n"
-            "which is made first if it is missing. Only --renew overwrites certificates.\n",
-        .options = options_cert_table,
-    },
-    {
-        .name = "init",
-        .usage = " [options]",
-        .summary = "founds the cluster of nodes that have --await-init",
-        .about = "lets new nodes with --await-init found their cluster, and waits until they\n"
-                 "have. Run it once, beside one founder. Never run it at each start: after a loss\n"
-                 "of volumes it could found a second cluster.\n",
-        .options = options_init_table,
-    },
-    {
-        .name = "rebuild",
-        .usage = " --data DIR [--keep-data]",
-        .summary = "lets a damaged node take its data from the others",
-        .about =
-            "moves the log and data of a node aside, to DIR/damaged.N, if they are damaged\n"
-            "or have gone back in time. When you start the node again, it takes its data from\n"
-            "the others. The cluster needs three nodes or more, of which a majority must run.\n"
-            "Run by root, it acts as the user who owns the node's files.\n",
-        .options = options_rebuild_table,
-    },
-    {
         .name = "rekey",
         .usage = " --data DIR [options]",
         .summary = "changes the key of an encrypted directory",
@@ -322,6 +312,7 @@ static const struct verb verbs[] = {
         .options = options_rekey_table,
     },
     {
+        .heading = "Back up and move",
         .name = "backup",
         .usage = " FILE [options]",
         .summary = "writes all data of a running cluster to a file",
@@ -351,15 +342,6 @@ static const struct verb verbs[] = {
         .options = options_switchover_table,
     },
     {
-        .name = "rescue",
-        .usage = " --data DIR FILE --accept-loss [options]",
-        .summary = "makes a backup from the survivors of a lost majority",
-        .about = "makes a backup from the directories of stopped nodes, when a majority of the\n"
-                 "cluster is lost for good. It says what the backup may lack, and changes nothing\n"
-                 "in the directories. Restore the backup into a new cluster.\n",
-        .options = options_rescue_table,
-    },
-    {
         .name = "import",
         .usage = " [FILE.rdb...] [options]",
         .summary = "fills an empty cluster from Redis or ZooKeeper",
@@ -377,12 +359,36 @@ static const struct verb verbs[] = {
         .options = options_export_table,
     },
     {
-        .name = "help",
-        .usage = " [VERB]",
-        .summary = "lists the verbs, or explains one, as does VERB --help",
-        .options = no_options,
+        .heading = "Repair",
+        .name = "rebuild",
+        .usage = " --data DIR [--keep-data]",
+        .summary = "lets a damaged node take its data from the others",
+        .about =
+            "moves the log and data of a node aside, to DIR/damaged.N, if they are damaged\n"
+            "or have gone back in time. When you start the node again, it takes its data from\n"
+            "the others. The cluster needs three nodes or more, of which a majority must run.\n"
+            "Run by root, it acts as the user who owns the node's files.\n",
+        .options = options_rebuild_table,
     },
-    {.name = "version", .usage = "", .summary = "prints the version", .options = no_options},
+    {
+        .name = "recover",
+        .usage = " NODE... [options]",
+        .summary = "repairs the groups that have lost their majority",
+        .about = "says what may be lost with these nodes. With --accept-loss it removes them, and\n"
+                 "repairs each group without a majority from its best survivor, while the others\n"
+                 "serve. All other nodes must run. It can be repeated after an interruption.\n",
+        .options = options_recover_table,
+        .outcomes = recover_outcomes,
+    },
+    {
+        .name = "rescue",
+        .usage = " --data DIR FILE --accept-loss [options]",
+        .summary = "makes a backup from the survivors of a lost majority",
+        .about = "makes a backup from the directories of stopped nodes, when a majority of the\n"
+                 "cluster is lost for good. It says what the backup may lack, and changes nothing\n"
+                 "in the directories. Restore the backup into a new cluster.\n",
+        .options = options_rescue_table,
+    },
 };
 
 #define VERBS_END (verbs + COUNT_OF(verbs))
@@ -560,6 +566,9 @@ void manual_help(struct buf *out)
 {
     buf_printf(out, "Usage: dougong VERB [options]\n%s", about_all);
     for (const struct verb *v = verbs; v < VERBS_END; v++) {
+        if (v->heading != NULL) {
+            buf_printf(out, "\n%s:\n", v->heading);
+        }
         buf_printf(out, "  %-14s%s\n", v->name, v->summary);
     }
     buf_append_text(out,
@@ -639,9 +648,12 @@ void manual_man(const char *version, struct buf *out)
     buf_printf(out,
                ".TH DOUGONG 1 \"\" \"dougong %s\" \"User Commands\"\n"
                ".SH NAME\ndougong \\- replicated store that speaks the Redis protocol\n"
-               ".SH SYNOPSIS\n.nf\n",
+               ".SH SYNOPSIS\n",
                version);
     for (size_t i = 0; i < COUNT_OF(verbs); i++) {
+        if (verbs[i].heading != NULL) {
+            buf_printf(out, ".SS %s\n.nf\n", verbs[i].heading);
+        }
         buf_printf(out, "\\fBdougong\\fR %s", verbs[i].name);
         append_roff(verbs[i].usage, out);
         buf_append_text(out, "\n");
@@ -751,11 +763,12 @@ static void append_outcome_records(const struct outcome *outcomes, struct buf *o
 
 void manual_tables(struct buf *out)
 {
-    const char *program[] = {"verb", "", "", "", about_all, about_values};
+    const char *program[] = {"verb", "", "", "", about_all, about_values, ""};
     append_record(program, COUNT_OF(program), out);
     append_outcome_records(usual_outcomes, out);
     for (const struct verb *v = verbs; v < VERBS_END; v++) {
-        const char *fields[] = {"verb", v->name, v->usage, v->summary, v->about, v->behind};
+        const char *fields[] =
+            {"verb", v->name, v->usage, v->summary, v->about, v->behind, v->heading};
         append_record(fields, COUNT_OF(fields), out);
         append_options(v, "topic\t", "\n", append_option_record, out);
         append_outcome_records(v->outcomes, out);

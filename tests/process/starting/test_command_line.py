@@ -50,7 +50,9 @@ def arguments_of(process):
 
 def test_each_verb_has_its_own_help():
     listed = must("--help").splitlines()
-    check(len(listed) <= 40, f"--help has {len(listed)} lines")
+    check(len(listed) <= 50, f"--help has {len(listed)} lines")
+    headings = [line for line in listed if line.endswith(":")][:5]
+    check_eq(headings, ["Run:", "Inspect:", "Change:", "Back up and move:", "Repair:"], "groups")
     verbs = [line.split()[0] for line in listed if line.startswith("  ")]
     check({"server", "status", "help", "version"} <= set(verbs), f"the verbs: {verbs}")
     for verb in verbs:

@@ -137,7 +137,7 @@ def test_bash_completes():
     script = install(folder) / "share/bash-completion/completions/dougong"
     Path(folder, "some data").mkdir()
     cases = [
-        (["dougong", "lo"], ["local", "locate", "locks", "lock"]),
+        (["dougong", "lo"], ["local", "lock", "locate", "locks"]),
         (["dougong", "help", "dr"], ["drain"]),
         (["dougong", "server", "--disk"], ["--disk-reserve"]),
         (["dougong", "groups", "--c"], ["--connect", "--cacert", "--crl", "--cert"]),
