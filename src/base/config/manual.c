@@ -282,7 +282,7 @@ static const struct verb verbs[] = {
             "gives each group three or five voters, and waits until they have them. With five,\n"
             "any two nodes may fail. The cluster serves meanwhile. Without a number it shows\n"
             "the setting.\n",
-        .options = options_copies_table,
+        .options = options_order_table,
         .outcomes = copies_outcomes,
     },
     {
@@ -299,7 +299,7 @@ static const struct verb verbs[] = {
         .summary = "gives half of a group to a new one",
         .about = "gives half of a group, by default of the largest, to a new group, and waits for\n"
                  "that. The group serves meanwhile. A split cannot be undone.\n",
-        .options = options_split_table,
+        .options = options_order_table,
     },
     {
         .name = "rekey",

@@ -491,67 +491,54 @@ enum status options_parse_query(struct command_line *line, bool needs_key, struc
     return options_settle_access(&o->access, &line->error);
 }
 
-enum status options_parse_order(struct command_line *line, bool is_removal, struct options_order *o)
+static enum status check_node(struct options_order *o, struct error *error)
 {
-    *o = (struct options_order){0};
-    struct parser p = {
-        .table = is_removal ? options_remove_table : options_drain_table,
-        .to = o,
-        .out_word = &o->node,
-        .one_only = "one node at a time",
-    };
-    enum status s = parser_run(&p, line);
-    if (s == STATUS_OK && !is_given(o->node)) {
-        s = options_refuse(
-            &line->error,
+    if (!is_given(o->word)) {
+        return options_refuse(
+            error,
             "a NODE is required: its number or its address, as `dougong nodes` shows them");
     }
-    if (s == STATUS_OK && o->is_forced && o->is_undone) {
-        s = options_refuse(&line->error, "--undo needs no --force");
+    return o->is_forced && o->is_undone ? options_refuse(error, "--undo needs no --force")
+                                        : STATUS_OK;
+}
+
+static enum status check_copies(struct options_order *o, struct error *error)
+{
+    return read_copies("copies", o->word, &o->copies, error);
+}
+
+static enum status check_zone(struct options_order *o, struct error *error)
+{
+    return (o->word != NULL) == o->is_undone ? options_refuse(error, "give either a ZONE or --undo")
+                                             : STATUS_OK;
+}
+
+enum status options_parse_order(struct command_line *line, struct options_order *o)
+{
+    static const struct order {
+        const char *verb;
+        const struct option *table;
+        const char *one_only;
+        enum status (*check)(struct options_order *o, struct error *error);
+    } orders[] = {
+        {"drain", options_drain_table, "one node at a time", check_node},
+        {"remove", options_remove_table, "one node at a time", check_node},
+        {"copies", options_order_table, "give one number, 3 or 5", check_copies},
+        {"prefer", options_prefer_table, "only one zone can be preferred", check_zone},
+        {"split", options_order_table, "one group at a time", .check = NULL},
+    };
+    const struct order *row = orders;
+    while (strcmp(row->verb, line->verb) != 0) {
+        row++;
+        ensure(row < orders + COUNT_OF(orders));
     }
-    return s == STATUS_OK ? options_settle_access(&o->access, &line->error) : s;
-}
-
-enum status options_parse_copies(struct command_line *line, struct options_copies *o)
-{
-    *o = (struct options_copies){0};
-    struct parser p = {
-        .table = options_copies_table,
-        .to = o,
-        .out_word = &o->text,
-        .one_only = "give one number, 3 or 5",
-    };
+    *o = (struct options_order){0};
+    struct parser p = {.table = row->table,
+                       .to = o,
+                       .out_word = &o->word,
+                       .one_only = row->one_only};
     enum status s = parser_run(&p, line);
-    s = s == STATUS_OK ? read_copies("copies", o->text, &o->copies, &line->error) : s;
-    return s == STATUS_OK ? options_settle_access(&o->access, &line->error) : s;
-}
-
-enum status options_parse_prefer(struct command_line *line, struct options_prefer *o)
-{
-    *o = (struct options_prefer){0};
-    struct parser p = {
-        .table = options_prefer_table,
-        .to = o,
-        .out_word = &o->zone,
-        .one_only = "only one zone can be preferred",
-    };
-    enum status s = parser_run(&p, line);
-    if (s == STATUS_OK && (o->zone != NULL) == o->is_undone) {
-        s = options_refuse(&line->error, "give either a ZONE or --undo");
-    }
-    return s == STATUS_OK ? options_settle_access(&o->access, &line->error) : s;
-}
-
-enum status options_parse_split(struct command_line *line, struct options_split *o)
-{
-    *o = (struct options_split){0};
-    struct parser p = {
-        .table = options_split_table,
-        .to = o,
-        .out_word = &o->group,
-        .one_only = "one group at a time",
-    };
-    enum status s = parser_run(&p, line);
+    s = s == STATUS_OK && row->check != NULL ? row->check(o, &line->error) : s;
     return s == STATUS_OK ? options_settle_access(&o->access, &line->error) : s;
 }
 

@@ -200,34 +200,13 @@ struct options_query {
     bool is_watching;
 };
 
-/* `dougong drain NODE`, `dougong remove NODE` */
+/* `dougong drain NODE`, `remove NODE`, `prefer ZONE`, `copies [3|5]` and `split [GROUP]` */
 struct options_order {
     struct options_access access;
-    const char *node; /* its number, or one of its addresses */
+    const char *word; /* This is the node, zone, number or group, or NULL if none is given. */
+    uint32_t copies;  /* For `copies`, this is what the word says, or 0. */
     bool is_forced;
-    bool is_undone; /* only for drain */
-    bool is_detached;
-};
-
-/* `dougong prefer ZONE` */
-struct options_prefer {
-    struct options_access access;
-    const char *zone; /* NULL with --undo */
     bool is_undone;
-};
-
-/* `dougong copies [3|5]` */
-struct options_copies {
-    struct options_access access;
-    const char *text; /* NULL only shows them. */
-    uint32_t copies;  /* what the text says, or 0 */
-    bool is_detached;
-};
-
-/* `dougong split [GROUP]` */
-struct options_split {
-    struct options_access access;
-    const char *group; /* NULL if not given */
     bool is_detached;
 };
 
@@ -236,7 +215,7 @@ struct options_ring {
     struct options_access access;
     const char *svg;
     const char *add;    /* address for clients of a node that might join */
-    const char *remove; /* as options_order.node */
+    const char *remove; /* a node's number, or one of its addresses */
     const char *zone;   /* These describe the node that might join. */
     const char *host;
     uint32_t weight;
@@ -282,12 +261,7 @@ MUST_CHECK enum status options_parse_cert(struct command_line *line, struct opti
 MUST_CHECK enum status options_parse_query(struct command_line *line,
                                            bool needs_key,
                                            struct options_query *o);
-MUST_CHECK enum status options_parse_order(struct command_line *line,
-                                           bool is_removal,
-                                           struct options_order *o);
-MUST_CHECK enum status options_parse_prefer(struct command_line *line, struct options_prefer *o);
-MUST_CHECK enum status options_parse_copies(struct command_line *line, struct options_copies *o);
-MUST_CHECK enum status options_parse_split(struct command_line *line, struct options_split *o);
+MUST_CHECK enum status options_parse_order(struct command_line *line, struct options_order *o);
 MUST_CHECK enum status options_parse_ring(struct command_line *line, struct options_ring *o);
 /* It lowers line->count to the arguments before `--`. */
 MUST_CHECK enum status options_parse_lock(struct command_line *line, struct options_lock *o);

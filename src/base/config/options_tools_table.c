@@ -68,22 +68,15 @@ const struct option options_remove_table[] = {
 };
 
 const struct option options_prefer_table[] = {
-    CONNECT_OPTIONS(options_prefer),
-    {"--undo", NULL, OPTION_FLAG, offsetof(struct options_prefer, is_undone),
+    CONNECT_OPTIONS(options_order),
+    {"--undo", NULL, OPTION_FLAG, offsetof(struct options_order, is_undone),
      .help = "prefer no zone, so that distances alone decide."},
     {.name = NULL},
 };
 
-const struct option options_copies_table[] = {
-    CONNECT_OPTIONS(options_copies),
-    {"--no-wait", NULL, OPTION_FLAG, offsetof(struct options_copies, is_detached),
-     .help = no_wait_help},
-    {.name = NULL},
-};
-
-const struct option options_split_table[] = {
-    CONNECT_OPTIONS(options_split),
-    {"--no-wait", NULL, OPTION_FLAG, offsetof(struct options_split, is_detached),
+const struct option options_order_table[] = {
+    CONNECT_OPTIONS(options_order),
+    {"--no-wait", NULL, OPTION_FLAG, offsetof(struct options_order, is_detached),
      .help = no_wait_help},
     {.name = NULL},
 };

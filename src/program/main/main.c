@@ -349,8 +349,8 @@ static const struct {
     {"rescue", rescue_run}, {"cert", cert_run},       {"doctor", doctor_run},
     {"export", export_run}, {"import", import_run},   {"local", local_run},
     {"lock", lock_run},     {"restore", restore_run}, {"ring", ring_run},
-    {"split", split_run},   {"recover", recover_run}, {"prefer", prefer_run},
-    {"copies", copies_run}, {"backup", backup_run},   {"drain", order_run},
+    {"split", order_run},   {"recover", recover_run}, {"prefer", order_run},
+    {"copies", order_run},  {"backup", backup_run},   {"drain", order_run},
     {"remove", order_run},  {"rekey", rekey_run},     {"switchover", switchover_run},
 };
 

@@ -4,9 +4,7 @@
 
 #include "planning/placement/moves.h"
 #include "planning/placement/redundancy.h"
-#include "program/verbs/query.h"
-#include "program/verbs/usage.h"
-#include "program/verbs/verbs.h"
+#include "program/verbs/order.h"
 
 #define LOOK_MS 200u
 /* Moves that cannot go on for so long are not waited for. A node restarts within this time. */
@@ -111,25 +109,28 @@ static enum status judge(struct order_watch *base, const struct map *map)
     return STATUS_INCOMPLETE;
 }
 
-static enum status change(struct asker *a, const struct options_copies *o)
+static enum status change(struct asker *a, const struct options_order *o)
 {
-    struct question order = {.words = {"DOUGONG", "COPIES", o->text},
+    struct question order = {.words = {"DOUGONG", "COPIES", o->word},
                              .timeout_ms = ORDER_TIMEOUT_MS};
     enum status s = query_ask_any(a, &order);
     if (s == STATUS_OK && o->is_detached) {
-        (void)printf("the cluster is to keep %s copies; see `dougong moves`\n", o->text);
+        (void)printf("the cluster is to keep %s copies; see `dougong moves`\n", o->word);
     } else if (s == STATUS_OK) {
         struct watch w = {.base = {a, LOOK_MS, .judge = judge},
                           .copies = o->copies,
                           .said_done = UINT32_MAX,
                           .moving_ms = ask_now_ms()};
-        s = query_watch(&w.base);
+        s = order_watch(&w.base);
     }
     return s;
 }
 
-static enum status show(struct asker *a)
+enum status order_copies(struct asker *a, const struct options_order *o)
 {
+    if (o->word != NULL) {
+        return change(a, o);
+    }
     struct map *map = NULL;
     enum status s = query_map(a, &map);
     if (s == STATUS_OK) {
@@ -137,18 +138,4 @@ static enum status show(struct asker *a)
         map_destroy(map);
     }
     return s;
-}
-
-int copies_run(struct command_line *line)
-{
-    struct options_copies options;
-    struct asker a = {0};
-    if (options_parse_copies(line, &options) != STATUS_OK ||
-        asker_init(&a, &options.access, line) != STATUS_OK) {
-        return usage_refuse(&line->error);
-    }
-    usage_note_repeated(line->repeated);
-    enum status s = options.text != NULL ? change(&a, &options) : show(&a);
-    asker_deinit(&a);
-    return usage_exit_status(s, &a.error);
 }

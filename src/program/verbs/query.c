@@ -101,22 +101,6 @@ enum status query_map(struct asker *a, struct map **out_map)
     return STATUS_OK;
 }
 
-enum status query_watch(struct order_watch *w)
-{
-    enum status s = STATUS_INCOMPLETE;
-    while (s == STATUS_INCOMPLETE) {
-        struct map *map = NULL;
-        (void)usleep(w->pause_ms * MS_US);
-        s = w->look != NULL ? w->look(w) : query_map(w->asker, &map);
-        if (s != STATUS_OK) {
-            return error_wrap(&w->asker->error, s, "the order stands, but cannot be watched");
-        }
-        s = w->judge(w, map);
-        map_destroy(map);
-    }
-    return s;
-}
-
 static bool has_address(struct bytes row, const char *address)
 {
     return !bytes_equal_text(show_text(row, "state"), "gone") &&

@@ -31,20 +31,6 @@ MUST_CHECK enum status query_ask(struct asker *a, const char *address, const str
 MUST_CHECK enum status query_ask_any(struct asker *a, const struct question *q);
 /* Fetches the map as query_ask_any would. The caller destroys it. */
 MUST_CHECK enum status query_map(struct asker *a, struct map **out_map);
-
-/* A verb embeds this in its own state, in order to watch the cluster carry out its order. */
-struct order_watch {
-    struct asker *asker;
-    unsigned pause_ms; /* before each look */
-    /* Fetches what `judge` needs, by query_ask_any. If it is NULL, `judge` gets the map. */
-    enum status (*look)(struct order_watch *w);
-    /* Returns INCOMPLETE while the order is being carried out. */
-    enum status (*judge)(struct order_watch *w, const struct map *map);
-};
-
-/* Returns the final status of `judge`, or an error once no address of --connect answers. */
-MUST_CHECK enum status query_watch(struct order_watch *w);
-
 /* With `fits`, long lines are wrapped. Only a terminal is cleared. */
 MUST_CHECK enum status query_print(struct asker *a, struct bytes text, bool fits, bool clears);
 /* Prints the current node's a->reply as JSON or as a table, which `fits` makes for a terminal. */

@@ -4,10 +4,8 @@
 #include <unistd.h>
 
 #include "planning/placement/map.h"
-#include "program/verbs/query.h"
+#include "program/verbs/order.h"
 #include "program/verbs/show.h"
-#include "program/verbs/usage.h"
-#include "program/verbs/verbs.h"
 
 #define LOOK_MS 50u
 /* A group gets so long to come to rest, and a planned split so long to end. */
@@ -71,29 +69,21 @@ static enum status judge(struct order_watch *w, const struct map *map)
                      p->parent);
 }
 
-int split_run(struct command_line *line)
+enum status order_split(struct asker *a, const struct options_order *o)
 {
-    struct options_split options;
-    struct asker a = {0};
     struct plan p = {0};
-    if (options_parse_split(line, &options) != STATUS_OK ||
-        asker_init(&a, &options.access, line) != STATUS_OK) {
-        return usage_refuse(&line->error);
-    }
-    usage_note_repeated(line->repeated);
-    enum status s = give(&a, options.group, &p);
-    if (s == STATUS_OK && !options.is_detached) {
-        p.watch = (struct order_watch){&a, LOOK_MS, .judge = judge};
+    enum status s = give(a, o->word, &p);
+    if (s == STATUS_OK && !o->is_detached) {
+        p.watch = (struct order_watch){a, LOOK_MS, .judge = judge};
         p.end_ms = ask_now_ms() + PATIENCE_MS;
-        s = query_watch(&p.watch);
+        s = order_watch(&p.watch);
     }
     if (s == STATUS_OK) {
         (void)printf("group %" PRId64 " %s its slots from %" PRId64 " on to group %" PRId64 "\n",
                      p.parent,
-                     options.is_detached ? "is giving" : "has given",
+                     o->is_detached ? "is giving" : "has given",
                      p.border,
                      p.child);
     }
-    asker_deinit(&a);
-    return usage_exit_status(s, &a.error);
+    return s;
 }

@@ -11,16 +11,13 @@ int export_run(struct command_line *line);
 int import_run(struct command_line *line);
 int init_run(struct command_line *line);
 int lock_run(struct command_line *line);
-int order_run(struct command_line *line); /* drain and remove */
+int order_run(struct command_line *line); /* drain, remove, prefer, copies and split */
 int query_run(struct command_line *line); /* status, nodes and the others of query.h */
 int rebuild_run(struct command_line *line);
 int restore_run(struct command_line *line);
 int ring_run(struct command_line *line);
-int copies_run(struct command_line *line);
-int prefer_run(struct command_line *line);
 int switchover_run(struct command_line *line);
 int recover_run(struct command_line *line);
-int split_run(struct command_line *line);
 
 /*
  * A service could not open files that root has made, so root goes on as the node's user. Returns

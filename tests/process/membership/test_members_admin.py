@@ -103,7 +103,7 @@ def test_drain_turns_to_the_next_address() -> None:
     watch_through_the_next_address("drain", "drained")
 
 
-@long("src/program/verbs/order", "src/program/verbs/query")
+@long("src/program/verbs/order", "src/program/verbs/drain")
 def test_remove_turns_to_the_next_address() -> None:
     watch_through_the_next_address("remove", "removed")
 

@@ -241,7 +241,7 @@ def test_servers_on_loopback_are_hosts() -> None:
     data.verify(second)
 
 
-@long("src/program/main/", "src/program/verbs/order")
+@long("src/program/main/", "src/program/verbs/drain")
 def test_the_operator_removes_nodes() -> None:
     first, second, _ = start(servers([2, 2, 1]))
     data = Dataset(first, 20, 100)

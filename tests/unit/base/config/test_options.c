@@ -53,7 +53,9 @@ static enum status parse_order(char *text, bool is_removal)
 {
     char *args[ARGS_MAX];
     int count = words_of(text, args);
-    return options_parse_order(type(count, args), is_removal, &order);
+    struct command_line *line = type(count, args);
+    line->verb = is_removal ? "remove" : "drain";
+    return options_parse_order(line, &order);
 }
 
 static enum status parse_ring(char *text)
@@ -595,12 +597,12 @@ TEST(options_of_drain_and_remove)
 {
     char least[] = "3";
     CHECK_EQ(parse_order(least, false), STATUS_OK);
-    CHECK_TEXT(order.node, "3");
+    CHECK_TEXT(order.word, "3");
     CHECK_TEXT(order.access.connect, "127.0.0.1:7379");
     CHECK(!order.is_forced && !order.is_undone && !order.is_detached);
     char undo[] = "--undo a:1";
     CHECK_EQ(parse_order(undo, false), STATUS_OK);
-    CHECK_TEXT(order.node, "a:1");
+    CHECK_TEXT(order.word, "a:1");
     CHECK(order.is_undone && !order.is_forced);
     for (int is_removal = 0; is_removal <= 1; is_removal++) {
         char all[] = "--force 3 --no-wait --connect h:1";
