@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/units.h"
+#include "program/backup/timestamp.h"
 
 #define YEAR_BASE 1900
 /* A name has four digits for the year. */
@@ -21,17 +22,11 @@ struct backup_file backup_file_of(const struct backup_manifest *m)
 struct backup_file_name backup_file_name(struct backup_file file)
 {
     struct backup_file_name name;
-    char date[sizeof "20270105T140200"];
-    time_t seconds = (time_t)(MIN(file.time_ms, TIME_MS_MAX) / SECOND_MS);
-    struct tm parts;
-    bool is_good = gmtime_r(&seconds, &parts) != NULL &&
-                   strftime(date, sizeof date, "%Y%m%dT%H%M%S", &parts) > 0;
-    ensure(is_good);
     (void)snprintf(name.text,
                    sizeof name.text,
-                   "%010" PRIu64 "-%s.%03uZ.%s",
+                   "%010" PRIu64 "-%.15s.%03uZ.%s",
                    file.sequence,
-                   date,
+                   timestamp_format("%Y%m%dT%H%M%S", MIN(file.time_ms, TIME_MS_MAX)).text,
                    (unsigned)(file.time_ms % SECOND_MS),
                    file.is_delta ? "delta" : "full");
     return name;

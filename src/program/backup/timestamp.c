@@ -15,13 +15,23 @@
 #define DIGITS "0123456789"
 #define BLANKS " \t\r\n"
 
-struct timestamp_text timestamp_text(uint64_t time_ms)
+struct timestamp_text timestamp_format(const char *format, uint64_t time_ms)
 {
-    struct timestamp_text t;
+    struct timestamp_text t = {""};
     time_t seconds = (time_t)(time_ms / SECOND_MS);
     struct tm parts = {0};
     (void)gmtime_r(&seconds, &parts);
-    size_t size = strftime(t.text, sizeof t.text, "%Y-%m-%dT%H:%M:%S", &parts);
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wformat-nonliteral" /* The compiler checks the callers. */
+    (void)strftime(t.text, sizeof t.text, format, &parts);
+#pragma GCC diagnostic pop
+    return t;
+}
+
+struct timestamp_text timestamp_text(uint64_t time_ms)
+{
+    struct timestamp_text t = timestamp_format("%FT%T", time_ms);
+    size_t size = strlen(t.text);
     (void)snprintf(t.text + size, sizeof t.text - size, ".%03uZ", (unsigned)(time_ms % SECOND_MS));
     return t;
 }

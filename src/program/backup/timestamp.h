@@ -10,6 +10,9 @@ struct timestamp_text {
     char text[48];
 };
 
+/* Formats the time in UTC as strftime does. */
+struct timestamp_text timestamp_format(const char *format, uint64_t time_ms)
+    __attribute__((format(strftime, 1, 0)));
 /* Returns a text such as 2027-01-05T14:02:00.123Z. */
 struct timestamp_text timestamp_text(uint64_t time_ms);
 /*

@@ -2,7 +2,6 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <time.h>
 
 #include "command/monitor_text.h"
 #include "program/backup/timestamp.h"
@@ -10,12 +9,8 @@
 
 static void append_time(uint64_t time_ms, struct buf *out)
 {
-    char text[sizeof "2000-01-01 00:00:00"];
-    time_t seconds = (time_t)(time_ms / 1000);
-    struct tm parts;
-    if (time_ms > 0 && gmtime_r(&seconds, &parts) != NULL &&
-        strftime(text, sizeof text, "%F %T", &parts) > 0) {
-        buf_printf(out, ", last written at %s UTC", text);
+    if (time_ms > 0) {
+        buf_printf(out, ", last written at %s UTC", timestamp_format("%F %T", time_ms).text);
     }
 }
 

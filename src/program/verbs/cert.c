@@ -7,10 +7,10 @@
 #include <stdlib.h>
 #include <sys/file.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "program/backup/timestamp.h"
 #include "program/verbs/files/descriptor.h"
 #include "program/verbs/files/tls_files.h"
 #include "program/verbs/usage.h"
@@ -372,15 +372,11 @@ static enum status write_ledger(struct cert *c, const struct ledger *l)
 
 static void note_early_end(const struct cert *c)
 {
-    char date[32] = "";
-    struct tm parts;
-    time_t end = (time_t)(c->authority_end_ms / 1000u);
-    if (c->authority_end_ms / 1000u < (c->now_ms + c->options.days * DAY_MS) / 1000u &&
-        gmtime_r(&end, &parts) != NULL && strftime(date, sizeof date, "%F", &parts) > 0) {
+    if (c->authority_end_ms / 1000u < (c->now_ms + c->options.days * DAY_MS) / 1000u) {
         (void)fprintf(stderr,
                       "dougong: these certificates last only until %s, when %s expires; make a "
                       "new authority in another --dir before then\n",
-                      date,
+                      timestamp_format("%F", c->authority_end_ms).text,
                       c->items[0]->certificate_path);
     }
 }

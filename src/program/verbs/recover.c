@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/config/options_backup.h"
+#include "program/backup/timestamp.h"
 #include "program/verbs/net/remote.h"
 #include "program/verbs/query.h"
 #include "program/verbs/usage.h"
@@ -140,12 +141,6 @@ static void announce_group(struct bytes *rest, struct buf *slots)
     int64_t entry = take_field(rest).integer;
     int64_t time_ms = take_field(rest).integer;
     int64_t open = take_field(rest).integer;
-    char date[sizeof "2027-01-01 00:00:00"] = "";
-    time_t seconds = (time_t)(time_ms / 1000);
-    struct tm parts;
-    if (gmtime_r(&seconds, &parts) != NULL) {
-        (void)strftime(date, sizeof date, "%F %T", &parts);
-    }
     if (end > 0) {
         (void)printf("group %" PRId64 ", slots %" PRId64 "-%" PRId64, group, first, end - 1);
         buf_printf(slots, "%s%" PRId64 "-%" PRId64, slots->size > 0 ? "," : "", first, end - 1);
@@ -160,7 +155,7 @@ static void announce_group(struct bytes *rest, struct buf *slots)
                  "; writes after %s.%03d UTC may be lost",
                  node,
                  entry,
-                 date,
+                 timestamp_format("%F %T", (uint64_t)time_ms).text,
                  (int)(time_ms % 1000));
     if (open > 0) {
         (void)printf("; open transactions: %" PRId64, open);
@@ -172,11 +167,6 @@ static void announce_group(struct bytes *rest, struct buf *slots)
  * loss. */
 static void name_other_copies(struct bytes slots)
 {
-    char now[sizeof "2027-01-01T00:00:00Z"] = "";
-    struct tm parts;
-    if (gmtime_r(&(time_t){time(NULL)}, &parts) != NULL) {
-        (void)strftime(now, sizeof now, "%FT%TZ", &parts);
-    }
     (void)printf("the deltas of `dougong backup --follow DIR`, a backup or a standby may have what "
                  "is lost.\n"
                  "To bring it into a new cluster instead of this recovery:\n"
@@ -187,7 +177,7 @@ static void name_other_copies(struct bytes slots)
                  "  dougong restore now.dgb DIR --until %s --fill-slots %.*s --connect NEW\n"
                  "a standby keeps its keys, and waits for `dougong restore --accept-loss` with "
                  "--promote or --follow\n",
-                 now,
+                 timestamp_format("%FT%TZ", (uint64_t)time(NULL) * SECOND_MS).text,
                  (int)slots.size,
                  (const char *)slots.data);
 }

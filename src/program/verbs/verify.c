@@ -3,7 +3,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include "adapters/uv/uv_env.h"
 #include "base/escape.h"
@@ -94,12 +93,6 @@ void verify_print_partial(const struct backup_summary *summary)
 
 static void print_manifest(const struct backup_manifest *m)
 {
-    char when[sizeof "-2147483648-12-31 23:59:59 UTC"] = "";
-    time_t seconds = (time_t)(m->time_ms / SECOND_MS);
-    struct tm parts;
-    if (gmtime_r(&seconds, &parts) != NULL) {
-        (void)strftime(when, sizeof when, "%Y-%m-%d %H:%M:%S UTC", &parts);
-    }
     if (m->is_rescued) {
         printf("  kind     rescued, with %u of %u slots; it may lack acknowledged writes\n",
                backup_manifest_slots(m),
@@ -120,7 +113,7 @@ static void print_manifest(const struct backup_manifest *m)
         printf("  kind     full\n");
     }
     printf("  id       %s\n", backup_id_text(m->id).text);
-    printf("  time     %s\n", when);
+    printf("  time     %s\n", timestamp_format("%F %T UTC", m->time_ms).text);
     printf("  cluster  %s, level %d\n", backup_id_text(m->cluster).text, m->level);
     struct backup_settings_text settings = backup_settings_text(&m->settings);
     if (settings.text[0] != '\0') {
