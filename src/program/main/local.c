@@ -58,12 +58,9 @@ struct local_node {
     uint32_t number;
     bool is_foreign; /* running, but not started by this process */
     char client[ADDRESS_BYTES];
-    char listen[ADDRESS_BYTES]; /* the client address, plus the same port on IPv6 */
     char peer[ADDRESS_BYTES];
-    char http[ADDRESS_BYTES];            /* empty if there is none */
-    char cluster_clients[ADDRESS_BYTES]; /* likewise */
-    char zookeeper[ADDRESS_BYTES];       /* likewise, and also on IPv6 */
-    char sentinel[ADDRESS_BYTES];        /* likewise */
+    char http[ADDRESS_BYTES];                      /* empty if there is none */
+    char listen[LISTEN_KIND_COUNT][ADDRESS_BYTES]; /* the value of each option, or empty */
     char data[PATH_BYTES];
     char log[PATH_BYTES];
 };
@@ -72,11 +69,6 @@ struct local {
     struct options_local options;
     struct local_node nodes[OPTIONS_INITIAL_MEMBERS_MAX];
     char cluster[OPTIONS_INITIAL_MEMBERS_MAX * (sizeof HOST + sizeof ":65535")];
-    char groups[16];
-    char zookeeper_max_buffer[24];
-    char cache_memory[32];
-    char memory_limit[32];
-    char io_threads[16];
     struct children children; /* at [number - 1] */
     bool has_terminal;        /* The output went to one at the start. */
     struct asker asker;       /* without TLS and password */
@@ -118,13 +110,26 @@ static bool find_foreign(struct local *l)
 struct argv {
     const char *words[ARGV_WORDS + 1]; /* NULL-terminated */
     size_t count;
+    char numbers[ARGV_WORDS][sizeof "18446744073709551615b"];
 };
 
+/* An option whose value is NULL is left out. */
 static void add_option(struct argv *argv, const char *name, const char *value)
 {
+    if (value == NULL) {
+        return;
+    }
     ensure(argv->count + 2 <= ARGV_WORDS);
     argv->words[argv->count++] = name;
     argv->words[argv->count++] = value;
+}
+
+/* An option whose number is 0 is left out. */
+static void add_number(struct argv *argv, const char *name, uint64_t number, const char *unit)
+{
+    char *text = argv->numbers[argv->count / 2];
+    (void)snprintf(text, sizeof argv->numbers[0], "%" PRIu64 "%s", number, unit);
+    add_option(argv, name, number != 0 ? text : NULL);
 }
 
 /*
@@ -133,45 +138,28 @@ static void add_option(struct argv *argv, const char *name, const char *value)
  */
 static _Noreturn void become_node(const struct local *l, const struct local_node *n)
 {
+    const struct options_local *o = &l->options;
     struct argv argv = {.words = {"dougong", "server"}, .count = 2};
     add_option(&argv, "--data", n->data);
-    add_option(&argv, "--listen", n->listen);
-    add_option(&argv, "--cache-memory", l->cache_memory);
-    if (memory_shared_bytes(memory_of_container()) != 0) {
-        add_option(&argv, "--memory-limit", l->memory_limit);
+    for (enum listen_kind k = 0; k < LISTEN_KIND_COUNT; k++) {
+        add_option(&argv, listen_table[k].option, n->listen[k][0] != '\0' ? n->listen[k] : NULL);
     }
-    add_option(&argv, "--io-threads", l->io_threads);
-    if (l->options.nodes > 1) {
+    add_number(&argv, "--cache-memory", memory_of_cache(memory_of_machine() / o->nodes), "");
+    if (memory_shared_bytes(memory_of_container()) != 0) {
+        uint64_t limit = MAX(memory_of_container() / o->nodes, MEMORY_BYTES_MIN);
+        add_number(&argv, "--memory-limit", limit, "");
+    }
+    add_number(&argv, "--io-threads", cores_io_threads(cores_usable() / o->nodes), "");
+    if (o->nodes > 1) {
         add_option(&argv, "--cluster", l->cluster);
         add_option(&argv, "--peer", n->peer);
     }
-    if (l->options.groups > 0) {
-        add_option(&argv, "--groups", l->groups);
-    }
-    if (l->options.copies != NULL) {
-        add_option(&argv, "--copies", l->options.copies);
-    }
-    if (n->http[0] != '\0') {
-        add_option(&argv, "--http", n->http);
-    }
-    if (n->cluster_clients[0] != '\0') {
-        add_option(&argv, "--listen-cluster-clients", n->cluster_clients);
-    }
-    if (n->zookeeper[0] != '\0') {
-        add_option(&argv, "--listen-zookeeper", n->zookeeper);
-    }
-    if (l->options.zookeeper_packet_bytes_max > 0) {
-        add_option(&argv, "--zookeeper-max-buffer", l->zookeeper_max_buffer);
-    }
-    if (n->sentinel[0] != '\0') {
-        add_option(&argv, "--listen-sentinel", n->sentinel);
-    }
-    if (l->options.data_key.file != NULL) {
-        add_option(&argv, "--data-key-file", l->options.data_key.file);
-    }
-    if (l->options.data_key.command != NULL) {
-        add_option(&argv, "--data-key-command", l->options.data_key.command);
-    }
+    add_number(&argv, "--groups", o->groups, "");
+    add_option(&argv, "--copies", o->copies);
+    add_option(&argv, "--http", n->http[0] != '\0' ? n->http : NULL);
+    add_number(&argv, "--zookeeper-max-buffer", o->zookeeper_packet_bytes_max, "b");
+    add_option(&argv, "--data-key-file", o->data_key.file);
+    add_option(&argv, "--data-key-command", o->data_key.command);
     int null = open("/dev/null", O_RDONLY | O_CLOEXEC);
     int log = open(n->log, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, LOG_MODE);
     if (null < 0 || log < 0 || dup2(null, STDIN_FILENO) < 0 || dup2(log, STDERR_FILENO) < 0 ||
@@ -248,12 +236,12 @@ static void choose_http(const struct local *l, struct local_node *n)
 
 static bool start_node(struct local *l, struct local_node *n)
 {
-    choose_listen(n, l->options.port, n->listen);
+    choose_listen(n, l->options.port, n->listen[LISTEN_PLAIN]);
     if (l->options.zookeeper_port != 0) {
-        choose_listen(n, l->options.zookeeper_port, n->zookeeper);
+        choose_listen(n, l->options.zookeeper_port, n->listen[LISTEN_ZOOKEEPER]);
     }
     if (l->options.sentinel_port != 0) {
-        choose_listen(n, l->options.sentinel_port, n->sentinel);
+        choose_listen(n, l->options.sentinel_port, n->listen[LISTEN_SENTINEL]);
     }
     choose_http(l, n);
     pid_t pid = children_fork(&l->children, n->number - 1);
@@ -272,21 +260,6 @@ static bool lay_out(struct local *l)
 {
     char *cluster = l->cluster;
     size_t room = sizeof l->cluster;
-    (void)snprintf(l->zookeeper_max_buffer,
-                   sizeof l->zookeeper_max_buffer,
-                   "%" PRIu64 "b",
-                   l->options.zookeeper_packet_bytes_max);
-    (void)snprintf(l->groups, sizeof l->groups, "%" PRIu32, l->options.groups);
-    uint64_t limit = MAX(memory_of_container() / l->options.nodes, MEMORY_BYTES_MIN);
-    (void)snprintf(l->memory_limit, sizeof l->memory_limit, "%" PRIu64, limit);
-    (void)snprintf(l->cache_memory,
-                   sizeof l->cache_memory,
-                   "%" PRIu64,
-                   memory_of_cache(memory_of_machine() / l->options.nodes));
-    (void)snprintf(l->io_threads,
-                   sizeof l->io_threads,
-                   "%" PRIu32,
-                   cores_io_threads(cores_usable() / l->options.nodes));
     for (uint32_t i = 0; i < l->options.nodes; i++) {
         struct local_node *n = &l->nodes[i];
         uint32_t port = l->options.port + i;
@@ -295,8 +268,8 @@ static bool lay_out(struct local *l)
         (void)
             snprintf(n->peer, sizeof n->peer, HOST ":%" PRIu32, port + ADDRESS_PEER_PORT_DISTANCE);
         if (l->options.cluster_clients_port != 0) {
-            (void)snprintf(n->cluster_clients,
-                           sizeof n->cluster_clients,
+            (void)snprintf(n->listen[LISTEN_CLUSTER],
+                           ADDRESS_BYTES,
                            HOST ":%" PRIu32,
                            l->options.cluster_clients_port + i);
         }
