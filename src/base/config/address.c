@@ -150,3 +150,13 @@ bool address_for_peers(const char *client, char out_address[ADDRESS_BYTES])
     return address_split(bytes_of_text(client), &host, &port) &&
            address_join(host, port + ADDRESS_PEER_PORT_DISTANCE, out_address);
 }
+
+bool address_is_listed(const struct address_list *list, const char *address)
+{
+    for (uint32_t i = 0; i < list->count; i++) {
+        if (address_is_same(bytes_of_text(list->text[i]), bytes_of_text(address))) {
+            return true;
+        }
+    }
+    return false;
+}

@@ -58,5 +58,6 @@ bool address_host_is_any(struct bytes host);
 
 /* Returns true if a and b are the same address, in any case. `localhost` is 127.0.0.1. */
 bool address_is_same(struct bytes a, struct bytes b);
+bool address_is_listed(const struct address_list *list, const char *address);
 
 #endif

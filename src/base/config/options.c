@@ -26,11 +26,7 @@ static bool is_given(const char *dir)
 static enum status derive_peer(struct options *o, struct error *error)
 {
     const char *listen = o->listen[LISTEN_PLAIN].text[0];
-    struct bytes host = {0};
-    uint16_t port = 0;
-    bool is_address = address_split(bytes_of_text(listen), &host, &port);
-    ensure(is_address);
-    uint32_t peer_port = port + ADDRESS_PEER_PORT_DISTANCE;
+    uint32_t peer_port = address_port(bytes_of_text(listen)) + ADDRESS_PEER_PORT_DISTANCE;
     if (peer_port > UINT16_MAX) {
         return options_refuse(error,
                               "--listen %s: the peer port would be %" PRIu32
@@ -54,15 +50,11 @@ static enum status find_peer(struct options *o, struct error *error)
     if (o->peer == NULL) {
         return derive_peer(o, error);
     }
-    for (uint32_t i = 0; i < o->listen[LISTEN_PLAIN].count && o->listen[LISTEN_PEERS].count == 0;
-         i++) {
-        if (address_is_same(bytes_of_text(o->peer),
-                            bytes_of_text(o->listen[LISTEN_PLAIN].text[i]))) {
-            return options_refuse(
-                error,
-                "--peer %s: that is --listen, for clients; peers need another port",
-                o->peer);
-        }
+    if (o->listen[LISTEN_PEERS].count == 0 &&
+        address_is_listed(&o->listen[LISTEN_PLAIN], o->peer)) {
+        return options_refuse(error,
+                              "--peer %s: that is --listen, for clients; peers need another port",
+                              o->peer);
     }
     if (strlen(o->peer) >= sizeof o->peer_listen) {
         return options_refuse(error, "--peer: too long");

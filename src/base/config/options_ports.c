@@ -8,16 +8,6 @@
 
 #include "base/config/parser.h"
 
-static bool is_listed(const struct address_list *list, const char *address)
-{
-    for (uint32_t i = 0; i < list->count; i++) {
-        if (address_is_same(bytes_of_text(list->text[i]), bytes_of_text(address))) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Returns the hosts of a list, each once, with this port. */
 static struct address_list at_port(const struct address_list *hosts, uint32_t port)
 {
@@ -31,7 +21,7 @@ static struct address_list at_port(const struct address_list *hosts, uint32_t po
                        (int)(strrchr(from, ':') - from),
                        from,
                        port);
-        list.count += is_listed(&list, to) ? 0 : 1;
+        list.count += address_is_listed(&list, to) ? 0 : 1;
     }
     return list;
 }
@@ -123,7 +113,7 @@ enum status options_settle_ports(struct options *o, struct error *error)
         o->listen[LISTEN_TLS] = at_port(&o->listen[LISTEN_PLAIN], o->tls_port);
     }
     for (uint32_t i = 0; i < o->listen[LISTEN_TLS].count && !o->node.is_plain_closed; i++) {
-        if (is_listed(&o->listen[LISTEN_PLAIN], o->listen[LISTEN_TLS].text[i])) {
+        if (address_is_listed(&o->listen[LISTEN_PLAIN], o->listen[LISTEN_TLS].text[i])) {
             return options_refuse(
                 error,
                 "--tls-port %" PRIu32
@@ -177,7 +167,7 @@ static int count_uses(const struct options *o, const char *address)
     bool is_peer = address_is_same(bytes_of_text(address), bytes_of_text(o->peer_listen));
     int count = is_peer && o->listen[LISTEN_PEERS].count == 0;
     for (enum listen_kind k = 0; k < LISTEN_KIND_COUNT; k++) {
-        count += options_binds(o, k) && is_listed(&o->listen[k], address);
+        count += options_binds(o, k) && address_is_listed(&o->listen[k], address);
     }
     return count;
 }
@@ -296,7 +286,7 @@ static enum status check_zookeeper(const struct options *o, struct error *error)
 
 enum status options_check_exposure(const struct options *o, struct error *error)
 {
-    if (is_listed(&o->listen[LISTEN_TLS], o->peer_listen)) {
+    if (address_is_listed(&o->listen[LISTEN_TLS], o->peer_listen)) {
         return options_refuse(error,
                               "--tls-port %" PRIu32 ": that is the port for peers; take another",
                               o->tls_port);

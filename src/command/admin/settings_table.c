@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/config/address.h"
 #include "base/config/amount.h"
 #include "base/config/database_list.h"
 #include "command/client.h"
@@ -231,37 +232,21 @@ const struct setting setting_table[] = {
 
 /* ---- computed values ------------------------------------------------------------------------- */
 
-static const char *port_of(const char *address)
-{
-    const char *colon = strrchr(address, ':');
-    ensure(colon != NULL);
-    return colon + 1;
-}
-
-/* Redis shows IPv6 hosts without brackets. */
-static void append_host(const char *address, struct buf *out)
-{
-    size_t edge = address[0] == '[' ? 1 : 0;
-    size_t size = (size_t)(port_of(address) - 1 - address);
-    buf_append(out, address + edge, size - 2 * edge);
-}
-
 /* Redis has a single port, so this lists only the hosts that share the first address's port. */
 void setting_append_hosts(const char *const *addresses, struct buf *out)
 {
-    append_host(addresses[0], out);
-    for (const char *const *also = addresses + 1; *also != NULL; also++) {
-        if (strcmp(port_of(*also), port_of(addresses[0])) == 0) {
-            buf_append_text(out, " ");
-            append_host(*also, out);
+    for (size_t i = 0; addresses[i] != NULL; i++) {
+        struct bytes address = bytes_of_text(addresses[i]);
+        if (address_port(address) == address_port(bytes_of_text(addresses[0]))) {
+            buf_append_text(out, i > 0 ? " " : "");
+            buf_append_bytes(out, address_host(address));
         }
     }
 }
 
 void setting_append_port(const char *address, struct buf *out)
 {
-    const char *colon = address != NULL ? strrchr(address, ':') : NULL;
-    buf_append_text(out, colon != NULL ? colon + 1 : "0");
+    buf_printf(out, "%d", address != NULL ? address_port(bytes_of_text(address)) : 0);
 }
 
 static void show_hosts(const struct command_admin *admin, struct buf *out)

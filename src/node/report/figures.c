@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/config/address.h"
 #include "base/redis_id.h"
 #include "base/redis_version.h"
 #include "base/units.h"
@@ -15,12 +16,6 @@
 #include "security/audit/log.h"
 
 #define DAY_SECONDS 86400u
-
-static const char *port_of(const char *address)
-{
-    const char *colon = strrchr(address, ':');
-    return colon != NULL ? colon + 1 : "0";
-}
 
 static const char *address_of(const struct readings *r)
 {
