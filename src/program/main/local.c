@@ -427,12 +427,9 @@ static bool is_request_to_stop(const struct local *l, int taken)
  */
 static bool is_level_rising(const struct local *l)
 {
-    struct resp_value level = {0};
-    struct resp_value disks_full = {0};
     struct bytes reply = buf_bytes(&l->asker.reply);
     return children_count(&l->children) == l->options.nodes &&
-           show_field(reply, "level", &level) == STATUS_OK && level.integer < LEVEL_NEWEST &&
-           show_field(reply, "disks_full", &disks_full) == STATUS_OK && disks_full.integer == 0;
+           show_number(reply, "level") < LEVEL_NEWEST && show_number(reply, "disks_full") == 0;
 }
 
 /* Whoever has asked for five copies may stop two nodes as soon as the cluster is ready. */
@@ -455,20 +452,19 @@ static enum status probe(struct local *l, const char *address)
     if (s != STATUS_OK) {
         return s;
     }
-    struct resp_value formed = {0};
-    struct resp_value leaderless = {0};
-    if (show_field(buf_bytes(&a->reply), "formed", &formed) != STATUS_OK ||
-        show_field(buf_bytes(&a->reply), "groups_without_leader", &leaderless) != STATUS_OK) {
+    int64_t formed = show_number(buf_bytes(&a->reply), "formed");
+    int64_t leaderless = show_number(buf_bytes(&a->reply), "groups_without_leader");
+    if (formed < 0 || leaderless < 0) {
         return error_set(&a->error, STATUS_IO, "%s: it does not tell its status", address);
     }
-    if (formed.integer == 0 || leaderless.integer != 0) {
+    if (formed == 0 || leaderless != 0) {
         return error_set(&a->error,
                          STATUS_BUSY,
                          "%s: %" PRId64 " groups without a leader",
                          address,
-                         leaderless.integer);
+                         leaderless);
     }
-    if (formed.integer == 1 && is_level_rising(l)) {
+    if (formed == 1 && is_level_rising(l)) {
         return error_set(&a->error, STATUS_BUSY, "%s: the cluster's level rises", address);
     }
     if (awaits_copies(l)) {

@@ -292,38 +292,36 @@ void show_wrapped(struct bytes text, struct buf *out)
 
 /* ---- one field ------------------------------------------------------------------------------- */
 
-enum status show_field(struct bytes reply, const char *name, struct resp_value *out)
+static bool find_scalar(struct bytes reply, const char *name, struct resp_value *out)
 {
     struct bytes rest = reply;
     struct resp_value map = {0};
     if (resp_value_read(&rest, &map) != STATUS_OK || !resp_value_is_map(&map)) {
-        return STATUS_NOT_FOUND;
+        return false;
     }
     for (int64_t i = 0; i < map.count; i += 2) {
         struct resp_value key = {0};
         struct bytes value;
         if (resp_value_read(&rest, &key) != STATUS_OK || !resp_value_is_text(&key) ||
             !resp_reply_take(&rest, &value)) {
-            return STATUS_NOT_FOUND;
+            return false;
         }
         if (bytes_equal_text(key.text, name)) {
             return resp_value_read(&value, out) == STATUS_OK && !resp_value_is_list(out) &&
-                           !resp_value_is_map(out)
-                       ? STATUS_OK
-                       : STATUS_NOT_FOUND;
+                   !resp_value_is_map(out);
         }
     }
-    return STATUS_NOT_FOUND;
+    return false;
 }
 
 int64_t show_number(struct bytes row, const char *name)
 {
     struct resp_value v = {0};
-    return show_field(row, name, &v) == STATUS_OK && !resp_value_is_null(&v) ? v.integer : -1;
+    return find_scalar(row, name, &v) && !resp_value_is_null(&v) ? v.integer : -1;
 }
 
 struct bytes show_text(struct bytes row, const char *name)
 {
     struct resp_value v = {0};
-    return show_field(row, name, &v) == STATUS_OK ? v.text : bytes_of_text("");
+    return find_scalar(row, name, &v) ? v.text : bytes_of_text("");
 }

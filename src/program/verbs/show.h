@@ -24,12 +24,7 @@ MUST_CHECK enum status show_table(struct bytes reply, bool is_for_terminal, stru
 /* Appends whole lines, and wraps the long ones, except within a command in backquotes. */
 void show_wrapped(struct bytes text, struct buf *out);
 
-/*
- * Finds a scalar field in a map reply. Returns NOT_FOUND if there is none or the reply is not a
- * map.
- */
-MUST_CHECK enum status show_field(struct bytes reply, const char *name, struct resp_value *out);
-/* These return -1 or no bytes for a field that is null or missing. */
+/* These read a scalar field of a map. They return -1 or no bytes if it is null or missing. */
 int64_t show_number(struct bytes row, const char *name);
 struct bytes show_text(struct bytes row, const char *name);
 

@@ -260,13 +260,10 @@ TEST(long_values_wrap_under_their_column)
 TEST(fields)
 {
     struct bytes map = bytes_of_text("%3\r\n+list\r\n*1\r\n:9\r\n+n\r\n:5\r\n+flag\r\n#t\r\n");
-    struct resp_value v = {0};
-    CHECK_EQ(show_field(map, "n", &v), STATUS_OK);
-    CHECK_EQ(v.integer, 5);
-    CHECK_EQ(show_field(map, "flag", &v), STATUS_OK);
-    CHECK_EQ(v.integer, 1);
-    CHECK_EQ(show_field(map, "list", &v), STATUS_NOT_FOUND);
-    CHECK_EQ(show_field(map, "nosuch", &v), STATUS_NOT_FOUND);
-    CHECK_EQ(show_field(bytes_of_text("-ERR x\r\n"), "n", &v), STATUS_NOT_FOUND);
-    CHECK_EQ(show_field(bytes_of_text("%1\r\n+n\r\n"), "n", &v), STATUS_NOT_FOUND);
+    CHECK_EQ(show_number(map, "n"), 5);
+    CHECK_EQ(show_number(map, "flag"), 1);
+    CHECK_EQ(show_number(map, "list"), -1);
+    CHECK_EQ(show_number(map, "nosuch"), -1);
+    CHECK_EQ(show_number(bytes_of_text("-ERR x\r\n"), "n"), -1);
+    CHECK_EQ(show_number(bytes_of_text("%1\r\n+n\r\n"), "n"), -1);
 }
