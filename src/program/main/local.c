@@ -1,4 +1,5 @@
 /*
+ * `dougong local` runs a whole cluster on this machine, with one child process per node.
  * The supervisor is one loop: wait for a signal or a timeout, reap the nodes that exited, and ask
  * the rest whether the cluster is ready. It restarts nothing, but the user may: a node counts as
  * running while any process holds the lock on its directory.
@@ -6,8 +7,6 @@
  * Each node has its own process group, so Ctrl-C reaches only this process, which stops the nodes
  * cleanly.
  */
-#include "program/main/local.h"
-
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -30,6 +29,7 @@
 #include "program/main/cores.h"
 #include "program/main/loopback.h"
 #include "program/main/memory.h"
+#include "program/main/verbs.h"
 #include "program/verbs/net/ask.h"
 #include "program/verbs/show.h"
 #include "program/verbs/usage.h"

@@ -1,5 +1,4 @@
-#include "program/main/rekey.h"
-
+/* `dougong rekey` gives the directories of a stopped server another secret. */
 #include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
@@ -10,6 +9,7 @@
 #include "cluster/cluster.h"
 #include "cluster/identity/rebuild.h"
 #include "program/main/siblings/directories.h"
+#include "program/main/verbs.h"
 #include "program/verbs/files/key_file.h"
 #include "program/verbs/usage.h"
 #include "program/verbs/verbs.h"

@@ -1,6 +1,4 @@
 /* `dougong rescue` makes a backup from the directories of stopped nodes. */
-#include "program/main/rescue.h"
-
 #include <errno.h>
 #include <libgen.h>
 #include <stdio.h>
@@ -14,6 +12,7 @@
 #include "program/main/memory.h"
 #include "program/main/rescue_report.h"
 #include "program/main/siblings/directories.h"
+#include "program/main/verbs.h"
 #include "program/main/work_dir.h"
 #include "program/verbs/files/key_file.h"
 #include "program/verbs/files/output.h"
