@@ -1,6 +1,7 @@
 # All but main() is a library, so that unit tests can use parts of the simulator.
 sim_main_sources = files(
     'main.c',
+    'summary.c',
 )
 sim_machine_sources = files(
     'clients/switchover/operator.c',
