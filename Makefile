@@ -11,7 +11,7 @@ SEED ?= 1
 SEEDS ?= 1-20000
 PORT ?= 7379
 PREFIX ?= /usr/local
-RELEASES = 0 8 18 24
+RELEASES = $(shell sed -n 's/,//g; s/^.define LEVELS_RELEASED //p' src/base/level.h)
 # `make run` and `make install` use this build. Their tests may name build/sim instead.
 BUILD = build
 # `make build`, `deb`, `dist` and `image` take ARCH=arm64. The environment's ARCH is for other tools.

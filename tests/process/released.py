@@ -28,6 +28,8 @@ from lib import (
 from released_state import State, done
 
 FOLDER = ROOT / "tests/released"
+LEVEL_HEADER = (ROOT / "src/base/level.h").read_text()
+RELEASES = [int(n) for n in re.findall(r"#define LEVELS_RELEASED (.*)", LEVEL_HEADER)[0].split(",")]
 FIRST = 0  # the level of the first released build
 VERSION_0_1 = 8
 VERSION_0_2 = 18

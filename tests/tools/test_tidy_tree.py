@@ -13,11 +13,15 @@ TOOLS = [
     "tools/citations.py",
     "tools/decisions.py",
     "tools/files.py",
+    "tools/levels.py",
     "tools/manual.py",
     "tools/processors.py",
     "tools/terms.py",
 ]
+LEVELS = "#define LEVELS_RELEASED 0\n    LEVEL_A = 1,\n    LEVEL_B = LEVEL_A,\n"
 TREE = {
+    "src/base/level.h": LEVELS,
+    "tests/released/0/commit": "",
     "Makefile": "run:\n",
     "docs/terms.md": "| term | meaning |\n|---|---|\n| rule | a |\n",
     "docs/internals/rules/log.md": "## LOG\n\n- **LOG-1** A rule.\n",
@@ -164,10 +168,13 @@ def main() -> int:
     draws = {"sim/a.c": "int pick(void)\n{\n    return prng_next(p);\n}\n"}
     if "b.c:1: two arguments" not in tidy(TREE | draws | {"sim/b.c": "f(pick(), pick());"}).stdout:
         failures.append("in the simulator, a function that draws counts as a draw")
+    more = {"src/base/level.h": LEVELS + "    LEVEL_C = 2,\n    LEVEL_D,\n"}
+    if tidy(TREE | more).stdout.count("until that level is released") != 2:
+        failures.append("only one level may be unreleased")
     failures += manual_failures()
     for failure in failures:
         print(f"FAIL {failure}")
-    print(f"{len(CASES) + len(PAGES) + 6 - len(failures)} passed, {len(failures)} failed")
+    print(f"{len(CASES) + len(PAGES) + 7 - len(failures)} passed, {len(failures)} failed")
     return 1 if failures else 0
 
 

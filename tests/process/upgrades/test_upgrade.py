@@ -16,6 +16,7 @@ from members import Member, Members, Dataset, check_says
 from released import (
     FIRST,
     FIRST_WITH_TREE,
+    RELEASES,
     RELOCATED_ENTRY,
     VERSION_0_1,
     VERSION_0_2,
@@ -42,7 +43,6 @@ from released_state import check_state
 from released_tree import check_tree, with_zookeeper
 from visitors import Visitors
 
-RELEASES = (FIRST, VERSION_0_1, VERSION_0_2, VERSION_0_3)
 BEHIND_BYTES = 60_000
 BEHIND_WRITES = 250
 CAUGHT_UP_SECONDS = 10
