@@ -258,9 +258,9 @@ static void end_downloads(void *state)
 const struct service backups_service = {
     .preparations[PREPARE_BACKUP] = {.run = run_backup},
     .preparations[PREPARE_PULL] = {.run = run_pull},
-    .preparations[PREPARE_RECORDS] = {.run = records_run},
-    .preparations[PREPARE_LOAD] = {.run = load_run},
-    .preparations[PREPARE_STANDBY] = {.run = standby_run},
+    .preparations[PREPARE_RECORDS] = {.run = records_serve},
+    .preparations[PREPARE_LOAD] = {.run = load_serve},
+    .preparations[PREPARE_STANDBY] = {.run = standby_serve},
     .questions[QUESTION_BACKUP_BEGIN] = {.answer = answer_about_cut},
     .questions[QUESTION_BACKUP_KEEP] = {.answer = answer_about_cut, .ends_at_yes = true},
     .questions[QUESTION_BACKUP_END] = {.answer = answer_about_cut},

@@ -23,7 +23,7 @@ void downloads_answered(void *state, uint32_t node, uint64_t id, bool is_yes, st
 void downloads_end(struct gateway_backups *g, uint64_t backup);
 
 /* records.c */
-void records_run(struct routine *routine);
+void records_serve(struct routine *routine);
 
 /* phases.c */
 /* Reads the facts of group 0. This needs LEVEL_RESTORED_SETTINGS. */
@@ -70,7 +70,7 @@ MUST_CHECK bool load_settle(struct routine *routine, struct loading_state *state
 MUST_CHECK bool load_read_settled(struct routine *routine, struct loading_state *out_state);
 
 /* loading.c */
-void load_run(struct routine *routine);
+void load_serve(struct routine *routine);
 void load_stage_users(struct routine *routine);
 /* An argument that is left out is 0. */
 MUST_CHECK bool load_read_number(struct routine *routine,
@@ -91,13 +91,13 @@ void load_demote(struct routine *routine);
 /* STANDBY BASE [bytes] */
 void standby_serve_base(struct routine *routine);
 /* CATALOG ANCESTRY [branch time] */
-void ancestry_run(struct routine *routine);
+void ancestry_serve(struct routine *routine);
 
 /* load_limits.c */
 void load_report_limits(struct routine *routine);
 
 /* standby.c */
-void standby_run(struct routine *routine);
+void standby_serve(struct routine *routine);
 /* Has all groups apply the delta that is decided. */
 MUST_CHECK bool standby_finish_delta(struct routine *routine, struct loading_state *state);
 /* Drops an undecided delta if the map plans a split. */

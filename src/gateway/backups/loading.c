@@ -522,7 +522,7 @@ bool load_is_form(const struct routine *routine, const char *word, size_t least,
            routine->arg_count <= most;
 }
 
-void load_run(struct routine *routine)
+void load_serve(struct routine *routine)
 {
     if (routine->arg_count > 3 && !loading_id_is_valid(routine->args[3])) {
         resp_write_errorf(&routine->out,

@@ -174,7 +174,7 @@ static bool is_form(const struct routine *routine, const char *word, size_t arg_
     return routine->arg_count == arg_count && bytes_equal_nocase(routine->args[2], word);
 }
 
-void records_run(struct routine *routine)
+void records_serve(struct routine *routine)
 {
     struct buf records = buf_empty(BUF_UNBOUNDED);
     if (is_form(routine, "state", 3) || is_form(routine, "read", 3)) {
@@ -186,7 +186,7 @@ void records_run(struct routine *routine)
     } else if (is_form(routine, "scripts", 4)) {
         read_scripts(routine, &records);
     } else if (is_form(routine, "ancestry", 3) || is_form(routine, "ancestry", 5)) {
-        ancestry_run(routine);
+        ancestry_serve(routine);
     } else if (is_form(routine, "store", 5)) {
         store(routine);
     } else {

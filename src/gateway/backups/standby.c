@@ -382,7 +382,7 @@ static void store(struct routine *routine)
     }
 }
 
-void standby_run(struct routine *routine)
+void standby_serve(struct routine *routine)
 {
     if (load_is_form(routine, "state", 3, 3)) {
         load_report_all(routine);

@@ -144,7 +144,7 @@ static void read_ancestry(struct routine *routine)
     resp_write_bulk(&routine->out, buf_bytes(&routine->answer));
 }
 
-void ancestry_run(struct routine *routine)
+void ancestry_serve(struct routine *routine)
 {
     /* Each backup reads it, also through a node whose full disk keeps it at an older level. */
     if (routine->arg_count <= 3) {
