@@ -52,7 +52,7 @@ static void answer(struct server *s, struct bytes bytes)
 {
     list_each(link, &s->sessions) {
         struct relay *relay = session_of(link)->relay;
-        if (relay != NULL && relay->parts != NULL && relay->poll.request.routine != NULL) {
+        if (relay != NULL && relay->parts != NULL && relay->poll.routine != NULL) {
             poll_answered(&relay->poll, PEER, bytes);
         }
     }

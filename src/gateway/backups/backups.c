@@ -125,26 +125,29 @@ static void probe(struct routine *routine, struct cut_name name)
     }
 }
 
+bool backups_note_time(struct routine *routine)
+{
+    buf_clear(&routine->answer, 0);
+    buf_printf(&routine->answer, "%" PRIu64, env_time_ms(routine->all->env));
+    struct bytes args[2] = {buf_bytes(&routine->answer)};
+    return routine_ask_metadata(routine, COMMAND_ID_SET, LAST_BACKUP_KEY, args);
+}
+
 /* END comes after a failure too, and before the file is on its disk. */
 static void note_success(struct routine *routine, struct cut_name name)
 {
-    if (*routine->all->level < LEVEL_MONITORING) {
-        (void)routine_fail(routine, "ERR all nodes must be up and upgraded first");
+    struct env *env = routine->all->env;
+    if (!routine_has_level(routine,
+                           LEVEL_MONITORING,
+                           "ERR all nodes must be up and upgraded first")) {
         return;
     }
     if (!ask_about(routine, QUESTION_BACKUP_END, name)) {
         return; /* Full disks take the entry only if they have just heard of a backup. */
     }
-    buf_clear(&routine->answer, 0);
-    buf_printf(&routine->answer, "%" PRIu64, env_time_ms(routine->all->env));
-    struct bytes args[2] = {buf_bytes(&routine->answer)};
-    if (routine_ask_metadata(routine, COMMAND_ID_SET, LAST_BACKUP_KEY, args)) {
-        env_log(routine->all->env, ENV_LEVEL_INFO, "backup_done backup=%" PRIu64, name.backup);
-        audit_note(routine->all->env,
-                   AUDIT_EVENT_BACKUP,
-                   NULL,
-                   "backup %" PRIu64 " done",
-                   name.backup);
+    if (backups_note_time(routine)) {
+        env_log(env, ENV_LEVEL_INFO, "backup_done backup=%" PRIu64, name.backup);
+        audit_note(env, AUDIT_EVENT_BACKUP, NULL, "backup %" PRIu64 " done", name.backup);
         resp_write_simple(&routine->out, "OK");
     }
 }
@@ -152,8 +155,7 @@ static void note_success(struct routine *routine, struct cut_name name)
 /* FOLLOW has its effect on the session (gateway/session/audit.c). */
 static void serve_follower(struct routine *routine, uint64_t every_ms, bool is_noted)
 {
-    if (*routine->all->level < LEVEL_HISTORY) {
-        (void)routine_fail(routine, "TRYAGAIN all nodes must be up and upgraded first");
+    if (!routine_has_level(routine, LEVEL_HISTORY, LOAD_AWAITS_UPGRADE)) {
         return;
     }
     buf_clear(&routine->answer, 0);

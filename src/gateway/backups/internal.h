@@ -11,9 +11,14 @@
 #define STAGED_KEY "load"
 #define STAGED_FIELD "users"
 
+#define LOAD_NEEDS_UPGRADE "ERR this works once all nodes are upgraded"
+#define LOAD_AWAITS_UPGRADE "TRYAGAIN all nodes must be up and upgraded first"
+
 /* backups.c */
 /* Returns true if this node has the frozen group whose cut_name the bytes begin with. */
 bool backups_keep(struct gateway_backups *g, struct bytes about);
+/* Stores the present time as that of the last backup. */
+MUST_CHECK bool backups_note_time(struct routine *routine);
 uint64_t backups_chunk_patience_ms(const struct gateway_backups *g);
 
 /* downloads.c */
@@ -48,11 +53,14 @@ MUST_CHECK bool load_ask(struct routine *routine,
                          enum command_id id,
                          const struct loading_order *order,
                          struct loading_report *out_report);
-/* Adds a group's bytes and its use to the struct loading_facts of all. */
-MUST_CHECK bool load_add_facts(struct routine *routine,
-                               uint32_t group,
-                               const struct resp_value *value,
-                               void *context);
+/* Looks at all groups that own slots, as for that order, and adds each report to the sum. */
+typedef void (*load_add_fn)(void *sum, const struct loading_report *report);
+MUST_CHECK bool load_sum_reports(struct routine *routine,
+                                 const struct loading_order *order,
+                                 load_add_fn add,
+                                 void *sum);
+/* Adds up the bytes of those groups, and whether they have been used. */
+MUST_CHECK bool load_sum_facts(struct routine *routine, struct loading_facts *sum);
 MUST_CHECK bool load_read_state(struct routine *routine, struct loading_state *out_state);
 /* Proposes a phase. The state is then that of the metadata group, where another may have won. */
 MUST_CHECK bool load_decide(struct routine *routine,

@@ -97,8 +97,7 @@ void load_report_limits(struct routine *routine)
     const struct gateway_backups *g = backups_of(routine);
     struct loading_facts facts;
     struct loading_facts sum = {0};
-    if (!load_read_facts(routine, &facts) ||
-        !load_send_to_each(routine, COMMAND_ID_LOADFACTS, NULL, load_add_facts, &sum) ||
+    if (!load_read_facts(routine, &facts) || !load_sum_facts(routine, &sum) ||
         !routine_ask_nodes(routine, QUESTION_HEALTH, (struct bytes){0})) {
         return;
     }

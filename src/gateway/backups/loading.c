@@ -47,8 +47,7 @@ static bool close_if_new(struct routine *routine)
     struct loading_facts facts = {0};
     struct loading_state state;
     /* One used group settles it, even if a later one is down. */
-    if (!load_send_to_each(routine, COMMAND_ID_LOADFACTS, NULL, load_add_facts, &facts) &&
-        !facts.is_used) {
+    if (!load_sum_facts(routine, &facts) && !facts.is_used) {
         return false;
     }
     buf_clear(&routine->out, 0);
@@ -97,8 +96,10 @@ static void stop_awaiting(struct routine *routine)
 
 /* Keeps the latest load, with the phase to which it leads. ENDED beats ABORTED, and both LOADING.
  */
-static void note_order(struct loading_order *latest, struct loading_order order)
+static void add_state(void *context, const struct loading_report *report)
 {
+    struct loading_order *latest = context;
+    struct loading_order order = report->state.order;
     if (order.phase == LOAD_CLOSING || order.phase == LOAD_LOADING) {
         order.phase = LOAD_LOADING;
     } else if (order.phase == LOAD_ENDING || order.phase == LOAD_ENDED) {
@@ -113,37 +114,20 @@ static void note_order(struct loading_order *latest, struct loading_order order)
     }
 }
 
-static bool add_state(struct routine *routine,
-                      uint32_t group,
-                      const struct resp_value *value,
-                      void *context)
-{
-    struct loading_report report;
-    (void)group;
-    if (!load_decode_report(routine, value->text, &report)) {
-        return false;
-    }
-    note_order(context, report.state.order);
-    return true;
-}
-
 /* Brings a group that is still at an earlier load to the one in the context. */
-static bool skip_loads(struct routine *routine,
-                       uint32_t group,
-                       const struct resp_value *value,
-                       void *context)
+static bool skip_loads(struct routine *routine, struct group_answer answer, void *context)
 {
     struct loading_order latest = *(const struct loading_order *)context;
     struct loading_report report;
-    if (!load_decode_report(routine, value->text, &report)) {
+    if (!load_decode_report(routine, answer.value.text, &report)) {
         return false;
     }
     /* A demotion keeps the data, so the load before it has not been given up. */
     report.state.order.phase = latest.is_demotion ? LOAD_ENDED : LOAD_ABORTED;
     latest.phase = latest.phase == LOAD_LOADING ? LOAD_LOADING : LOAD_ABORTED;
     return report.state.order.number >= latest.number ||
-           (load_send_order(routine, group, COMMAND_ID_LOADSTEP, &report.state.order) &&
-            load_send_order(routine, group, COMMAND_ID_LOADSTEP, &latest));
+           (load_send_order(routine, answer.group, COMMAND_ID_LOADSTEP, &report.state.order) &&
+            load_send_order(routine, answer.group, COMMAND_ID_LOADSTEP, &latest));
 }
 
 /* An abort would delete the data, and an end would let two clusters take writes. */
@@ -165,11 +149,10 @@ bool load_align_groups(struct routine *routine, uint32_t delay_ms, bool *out_is_
 {
     struct loading_order *latest = &(struct loading_order){0};
     struct loading_state state;
-    if (!load_send_to_each(routine, COMMAND_ID_LOADLOOK, NULL, add_state, latest) ||
-        !load_read_state(routine, &state)) {
+    if (!load_sum_reports(routine, NULL, add_state, latest) || !load_read_state(routine, &state)) {
         return false;
     }
-    note_order(latest, state.order);
+    add_state(latest, &(struct loading_report){.state = state});
     if (latest->phase == LOAD_LOADING && state.order.number < latest->number) {
         if (!latest->is_demotion) {
             latest->phase = LOAD_ABORTED;
@@ -225,18 +208,9 @@ bool load_read_number(struct routine *routine, size_t arg, uint64_t most, uint64
 }
 
 /* Adds what a group holds to the report in the context. */
-static bool add_contents(struct routine *routine,
-                         uint32_t group,
-                         const struct resp_value *value,
-                         void *context)
+static void add_contents(void *context, const struct loading_report *report)
 {
-    struct loading_report report;
-    (void)group;
-    if (!load_decode_report(routine, value->text, &report)) {
-        return false;
-    }
-    loading_report_add(context, &report);
-    return true;
+    loading_report_add(context, report);
 }
 
 /*
@@ -249,8 +223,7 @@ static bool looks_empty(struct routine *routine,
 {
     struct loading_report sum = {0};
     struct loading_state now;
-    if (!libraries_read(routine) ||
-        !load_send_to_each(routine, COMMAND_ID_LOADLOOK, order, add_contents, &sum)) {
+    if (!libraries_read(routine) || !load_sum_reports(routine, order, add_contents, &sum)) {
         return false;
     }
     bool has_functions = scripts_of(routine)->libraries.names.count > 0;
@@ -281,11 +254,8 @@ static void flush(struct routine *routine)
 {
     struct loading_state state;
     uint64_t latest = 0;
-    if (*routine->all->level < LEVEL_HOSTS) {
-        resp_write_error(&routine->out, "ERR this works once all nodes are upgraded");
-        return;
-    }
-    if (!load_read_number(routine, 3, UINT32_MAX, &latest) || !load_read_settled(routine, &state)) {
+    if (!routine_has_level(routine, LEVEL_HOSTS, LOAD_NEEDS_UPGRADE) ||
+        !load_read_number(routine, 3, UINT32_MAX, &latest) || !load_read_settled(routine, &state)) {
         return;
     }
     if (state.order.number == latest && !loading_is_closed(&state)) {
@@ -313,11 +283,8 @@ static void begin(struct routine *routine)
 {
     struct loading_order order = {.phase = LOAD_LOADING, .takes_deltas = routine->arg_count > 6};
     struct loading_state state;
-    if (order.takes_deltas && *routine->all->level < LEVEL_HISTORY) {
-        resp_write_error(&routine->out, "ERR this works once all nodes are upgraded");
-        return;
-    }
-    if (!load_read_number(routine, 4, LOAD_FLOOR_MAX, &order.floor) ||
+    if ((order.takes_deltas && !routine_has_level(routine, LEVEL_HISTORY, LOAD_NEEDS_UPGRADE)) ||
+        !load_read_number(routine, 4, LOAD_FLOOR_MAX, &order.floor) ||
         !load_read_number(routine, 5, LOAD_TIME_MS_MAX, &order.time_ms) ||
         !load_read_settled(routine, &state)) {
         return;
@@ -364,8 +331,7 @@ static bool fits_limit(struct routine *routine)
     uint64_t limit = facts.settings.max_bytes;
     struct loading_facts sum = {0};
     uint32_t groups = group_count(routine);
-    if (limit > 0 &&
-        !load_send_to_each(routine, COMMAND_ID_LOADFACTS, NULL, load_add_facts, &sum)) {
+    if (limit > 0 && !load_sum_facts(routine, &sum)) {
         return false;
     }
     uint64_t bytes = sum.bytes;
@@ -413,15 +379,11 @@ static void conclude(struct routine *routine,
     }
 }
 
-static bool take_longest(struct routine *routine,
-                         uint32_t group,
-                         const struct resp_value *value,
-                         void *context)
+static bool take_longest(struct routine *routine, struct group_answer answer, void *context)
 {
     int64_t *left_ms = context;
     (void)routine;
-    (void)group;
-    *left_ms = MAX(*left_ms, value->integer);
+    *left_ms = MAX(*left_ms, answer.value.integer);
     return true;
 }
 
@@ -486,28 +448,22 @@ struct reports {
     uint32_t slots;
 };
 
-static bool add_report(struct routine *routine,
-                       uint32_t group,
-                       const struct resp_value *value,
-                       void *context)
+static void add_report(void *context, const struct loading_report *report)
 {
     struct reports *all = context;
-    struct loading_report report;
-    (void)group;
-    if (!load_decode_report(routine, value->text, &report)) {
-        return false;
-    }
-    loading_report_append(&all->encoded, &report);
-    all->slots += (uint32_t)(report.range.end - report.range.first);
-    return true;
+    loading_report_append(&all->encoded, report);
+    all->slots += (uint32_t)(report->range.end - report->range.first);
 }
 
 void load_report_all(struct routine *routine)
 {
     struct reports all = {.encoded = buf_empty(BUF_UNBOUNDED)};
-    bool is_done = load_send_order(routine, 0, COMMAND_ID_LOADLOOK, NULL) &&
-                   add_report(routine, 0, &routine->call.value, &all) &&
-                   load_send_to_each(routine, COMMAND_ID_LOADLOOK, NULL, add_report, &all);
+    struct loading_report first;
+    if (!load_ask(routine, 0, COMMAND_ID_LOADLOOK, NULL, &first)) {
+        return;
+    }
+    add_report(&all, &first);
+    bool is_done = load_sum_reports(routine, NULL, add_report, &all);
     if (is_done && all.slots != SLOT_COUNT) {
         resp_write_error(&routine->out, "TRYAGAIN a group has just split");
     } else if (is_done) {

@@ -2,7 +2,6 @@
  * All that follows from a decision of the metadata group is load_settle. Any number of nodes may
  * run it at once, and the leader of that group does so if the first has died (LOAD-3).
  */
-#include <inttypes.h>
 
 #include "base/level.h"
 #include "gateway/backups/internal.h"
@@ -87,20 +86,46 @@ bool load_read_facts(struct routine *routine, struct loading_facts *out_facts)
            decode_facts(routine, routine->call.value.text, out_facts);
 }
 
-bool load_add_facts(struct routine *routine,
-                    uint32_t group,
-                    const struct resp_value *value,
-                    void *context)
+static bool add_facts(struct routine *routine, struct group_answer answer, void *context)
 {
     struct loading_facts *sum = context;
     struct loading_facts facts;
-    (void)group;
-    if (!decode_facts(routine, value->text, &facts)) {
+    if (!decode_facts(routine, answer.value.text, &facts)) {
         return false;
     }
     sum->bytes += facts.bytes;
     sum->is_used = sum->is_used || facts.is_used;
     return true;
+}
+
+bool load_sum_facts(struct routine *routine, struct loading_facts *sum)
+{
+    return load_send_to_each(routine, COMMAND_ID_LOADFACTS, NULL, add_facts, sum);
+}
+
+struct summing {
+    load_add_fn add;
+    void *sum;
+};
+
+static bool add_answer(struct routine *routine, struct group_answer answer, void *context)
+{
+    const struct summing *s = context;
+    struct loading_report report;
+    bool is_good = load_decode_report(routine, answer.value.text, &report);
+    if (is_good) {
+        s->add(s->sum, &report);
+    }
+    return is_good;
+}
+
+bool load_sum_reports(struct routine *routine,
+                      const struct loading_order *order,
+                      load_add_fn add,
+                      void *sum)
+{
+    struct summing s = {add, sum};
+    return load_send_to_each(routine, COMMAND_ID_LOADLOOK, order, add_answer, &s);
 }
 
 bool load_read_state(struct routine *routine, struct loading_state *out_state)
@@ -131,20 +156,17 @@ static bool has_followed(const struct loading_state *state, const struct loading
 }
 
 /* Repeats the order until the group has followed it. */
-static bool insist(struct routine *routine,
-                   uint32_t group,
-                   const struct resp_value *value,
-                   void *context)
+static bool insist(struct routine *routine, struct group_answer answer, void *context)
 {
     const struct loading_order *order = context;
     struct loading_report report;
     routine_renew(routine);
-    bool is_good = load_decode_report(routine, value->text, &report);
+    bool is_good = load_decode_report(routine, answer.value.text, &report);
     while (is_good && !has_followed(&report.state, order)) {
         is_good = (order->phase != LOAD_LOADING || loading_is_flush(order) || order->is_demotion ||
                    loading_report_count(&report) == 0) &&
                   load_pause(routine) &&
-                  load_ask(routine, group, COMMAND_ID_LOADSTEP, order, &report);
+                  load_ask(routine, answer.group, COMMAND_ID_LOADSTEP, order, &report);
     }
     return is_good;
 }
@@ -160,19 +182,10 @@ bool load_tell_groups(struct routine *routine, struct loading_order order, enum 
 }
 
 /* Raises the lock delay of the order in the context to what a demoted group needs. */
-static bool add_lock_delay(struct routine *routine,
-                           uint32_t group,
-                           const struct resp_value *value,
-                           void *context)
+static void add_lock_delay(void *context, const struct loading_report *report)
 {
     struct loading_order *order = context;
-    struct loading_report report;
-    (void)group;
-    if (!load_decode_report(routine, value->text, &report)) {
-        return false;
-    }
-    order->lock_delay_ms = MAX(order->lock_delay_ms, report.state.order.lock_delay_ms);
-    return true;
+    order->lock_delay_ms = MAX(order->lock_delay_ms, report->state.order.lock_delay_ms);
 }
 
 static bool close_groups(struct routine *routine, struct loading_state *state)
@@ -183,11 +196,7 @@ static bool close_groups(struct routine *routine, struct loading_state *state)
     }
     if (state->order.is_demotion) {
         return load_tell_groups(routine, state->order, LOAD_LOADING) &&
-               load_send_to_each(routine,
-                                 COMMAND_ID_LOADLOOK,
-                                 NULL,
-                                 add_lock_delay,
-                                 &state->order) &&
+               load_sum_reports(routine, NULL, add_lock_delay, &state->order) &&
                load_decide(routine, state, LOAD_LOADING);
     }
     if (!libraries_read(routine)) {
@@ -232,14 +241,8 @@ static bool open_groups(struct routine *routine,
 /* A restored cluster equals a backup now. Without that time, no alert would miss the next one. */
 static bool expect_backups(struct routine *routine, const struct loading_order *order)
 {
-    if (*routine->all->level < LEVEL_SWITCHOVER || !loading_is_restore(order) ||
-        order->is_demotion) {
-        return true;
-    }
-    buf_clear(&routine->answer, 0);
-    buf_printf(&routine->answer, "%" PRIu64, env_time_ms(routine->all->env));
-    struct bytes args[2] = {buf_bytes(&routine->answer)};
-    return routine_ask_metadata(routine, COMMAND_ID_SET, LAST_BACKUP_KEY, args);
+    return *routine->all->level < LEVEL_SWITCHOVER || !loading_is_restore(order) ||
+           order->is_demotion || backups_note_time(routine);
 }
 
 static bool finish_phase(struct routine *routine, struct loading_state *state)

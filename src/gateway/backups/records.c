@@ -169,25 +169,21 @@ static void store(struct routine *routine)
     }
 }
 
-static bool is_form(const struct routine *routine, const char *word, size_t arg_count)
-{
-    return routine->arg_count == arg_count && bytes_equal_nocase(routine->args[2], word);
-}
-
 void records_serve(struct routine *routine)
 {
     struct buf records = buf_empty(BUF_UNBOUNDED);
-    if (is_form(routine, "state", 3) || is_form(routine, "read", 3)) {
-        read_state(routine, is_form(routine, "read", 3), &records);
-    } else if (is_form(routine, "settings", 3)) {
+    if (load_is_form(routine, "state", 3, 3) || load_is_form(routine, "read", 3, 3)) {
+        read_state(routine, load_is_form(routine, "read", 3, 3), &records);
+    } else if (load_is_form(routine, "settings", 3, 3)) {
         read_settings(routine, &records);
-    } else if (is_form(routine, "scripts", 4) && bytes_equal_nocase(routine->args[3], "version")) {
+    } else if (load_is_form(routine, "scripts", 4, 4) &&
+               bytes_equal_nocase(routine->args[3], "version")) {
         read_scripts_version(routine, &records);
-    } else if (is_form(routine, "scripts", 4)) {
+    } else if (load_is_form(routine, "scripts", 4, 4)) {
         read_scripts(routine, &records);
-    } else if (is_form(routine, "ancestry", 3) || is_form(routine, "ancestry", 5)) {
+    } else if (load_is_form(routine, "ancestry", 3, 3) || load_is_form(routine, "ancestry", 5, 5)) {
         ancestry_serve(routine);
-    } else if (is_form(routine, "store", 5)) {
+    } else if (load_is_form(routine, "store", 5, 5)) {
         store(routine);
     } else {
         (void)routine_fail(routine, ERROR_SYNTAX);

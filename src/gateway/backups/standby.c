@@ -57,18 +57,15 @@ static bool has_followed(const struct loading_order *now, const struct loading_o
 }
 
 /* A group that applies goes on by itself, so looking is enough. */
-static bool insist(struct routine *routine,
-                   uint32_t group,
-                   const struct resp_value *value,
-                   void *context)
+static bool insist(struct routine *routine, struct group_answer answer, void *context)
 {
     struct telling *t = context;
     struct loading_report report;
-    bool is_good = load_decode_report(routine, value->text, &report);
+    bool is_good = load_decode_report(routine, answer.value.text, &report);
     while (is_good && !has_followed(&report.state.order, &t->order)) {
         bool applies = report.state.order.delta.stage == DELTA_APPLYING;
         enum command_id id = applies ? COMMAND_ID_LOADLOOK : COMMAND_ID_LOADSTEP;
-        is_good = load_pause(routine) && load_ask(routine, group, id, &t->order, &report);
+        is_good = load_pause(routine) && load_ask(routine, answer.group, id, &t->order, &report);
     }
     t->has_gap |= is_good && report.state.has_gap;
     return is_good;
@@ -295,23 +292,15 @@ struct staged {
     const struct loading_order *order;
     uint64_t bytes;
     bool is_inside_object;
+    bool lacks_group;
 };
 
-static bool add_staged(struct routine *routine,
-                       uint32_t group,
-                       const struct resp_value *value,
-                       void *context)
+static void add_staged(void *context, const struct loading_report *report)
 {
     struct staged *sum = context;
-    struct loading_report report;
-    (void)group;
-    if (!load_decode_report(routine, value->text, &report)) {
-        return false;
-    }
-    sum->bytes += report.state.progress.bytes;
-    sum->is_inside_object |= loading_is_inside_object(&report.state);
-    return is_staging(&report.state.order, sum->order) ||
-           routine_fail(routine, "TRYAGAIN a group is not staging this delta");
+    sum->bytes += report->state.progress.bytes;
+    sum->is_inside_object |= loading_is_inside_object(&report->state);
+    sum->lacks_group |= !is_staging(&report->state.order, sum->order);
 }
 
 static bool is_all_staged(struct routine *routine,
@@ -319,7 +308,9 @@ static bool is_all_staged(struct routine *routine,
                           uint64_t bytes)
 {
     struct staged sum = {.order = order};
-    return load_send_to_each(routine, COMMAND_ID_LOADLOOK, NULL, add_staged, &sum) &&
+    return load_sum_reports(routine, NULL, add_staged, &sum) &&
+           (!sum.lacks_group ||
+            routine_fail(routine, "TRYAGAIN a group is not staging this delta")) &&
            ((sum.bytes == bytes && !sum.is_inside_object) ||
             routine_fail(routine, "ERR the groups do not have all records of this delta"));
 }

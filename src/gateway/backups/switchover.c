@@ -11,12 +11,6 @@
 
 _Static_assert(ANCESTORS_MAX == 64, "the rank above fits");
 
-static bool has_level(struct routine *routine)
-{
-    return *routine->all->level >= LEVEL_SWITCHOVER ||
-           routine_fail(routine, "TRYAGAIN all nodes must be up and upgraded first");
-}
-
 /* ---- demotion -------------------------------------------------------------------------------- */
 
 /* Any floor makes the load take ZooKeeper's tree over (LOAD-10). */
@@ -44,8 +38,8 @@ void load_demote(struct routine *routine)
     const struct loading_order *order = &state.order;
     bool undoes = routine->arg_count > 5;
     uint64_t number = 0;
-    if (!has_level(routine) || !load_read_number(routine, 4, UINT32_MAX, &number) ||
-        !load_read_state(routine, &state)) {
+    if (!routine_has_level(routine, LEVEL_SWITCHOVER, LOAD_AWAITS_UPGRADE) ||
+        !load_read_number(routine, 4, UINT32_MAX, &number) || !load_read_state(routine, &state)) {
         return;
     }
     if (number == order->number + UINT64_C(1) && !loading_shuts_out(&state) &&
@@ -76,10 +70,11 @@ void standby_serve_base(struct routine *routine)
     bool stores = routine->arg_count > 3;
     if (args[0].size > BASE_BYTES_MAX) {
         resp_write_error(&routine->out, "ERR this is no manifest of a backup");
-    } else if (has_level(routine) && routine_ask_metadata(routine,
-                                                          stores ? COMMAND_ID_SET : COMMAND_ID_GET,
-                                                          BASE_KEY,
-                                                          args)) {
+    } else if (routine_has_level(routine, LEVEL_SWITCHOVER, LOAD_AWAITS_UPGRADE) &&
+               routine_ask_metadata(routine,
+                                    stores ? COMMAND_ID_SET : COMMAND_ID_GET,
+                                    BASE_KEY,
+                                    args)) {
         resp_write_bulk(&routine->out, routine->call.value.text);
     }
 }
@@ -149,7 +144,7 @@ void ancestry_serve(struct routine *routine)
     /* Each backup reads it, also through a node whose full disk keeps it at an older level. */
     if (routine->arg_count <= 3) {
         read_ancestry(routine);
-    } else if (has_level(routine)) {
+    } else if (routine_has_level(routine, LEVEL_SWITCHOVER, LOAD_AWAITS_UPGRADE)) {
         note_ancestor(routine);
     }
 }

@@ -360,7 +360,7 @@ static bool restate(struct recovery *r, enum recovery_series series)
          at++) {
         best = best->node == 0 || at->versions[series] > best->versions[series] ? at : best;
     }
-    if (!routine_ask_version(r->routine, key, COMMAND_ID_HLEN, 0, (struct bytes){0})) {
+    if (!routine_ask_newest(r->routine, key)) {
         return false;
     }
     if ((uint64_t)r->routine->call.value.integer >= *floor) {

@@ -18,6 +18,17 @@ static void on_called(struct call *call)
     }
 }
 
+static struct round *round_create(struct routine *routine, uint32_t count)
+{
+    struct round *round = mem_alloc(sizeof *round + count * sizeof round->calls[0]);
+    *round = (struct round){routine, .busy = count};
+    for (uint32_t i = 0; i < count; i++) {
+        call_init(&round->calls[i], on_called);
+        round->calls[i].owner = round;
+    }
+    return round;
+}
+
 bool routine_ask_past_splits(struct routine *routine, const struct call_request *request)
 {
     while (!routine_ask_group(routine, request)) {
@@ -35,13 +46,9 @@ static bool ask_some(struct routine *routine,
                      void *context)
 {
     uint32_t first = request.group;
-    struct round *round = mem_alloc(sizeof *round + count * sizeof round->calls[0]);
-    round->routine = routine;
-    round->busy = count;
+    struct round *round = round_create(routine, count);
     for (uint32_t i = 0; i < count; i++) {
         request.group = first + i;
-        call_init(&round->calls[i], on_called);
-        round->calls[i].owner = round;
         call_start(&round->calls[i], routine->all->router, &request);
     }
     bool is_good = fiber_pause(routine->fiber); /* It is false only once the router has gone. */
@@ -53,7 +60,7 @@ static bool ask_some(struct routine *routine,
             call = &routine->call;
         }
         is_good = is_good && routine_has_value(routine, call) &&
-                  take(routine, request.group, &call->value, context);
+                  take(routine, (struct group_answer){request.group, call->value}, context);
         call_deinit(&round->calls[i]);
     }
     mem_free(round);
@@ -99,15 +106,11 @@ bool routine_find_lost_groups(struct routine *routine,
     if (routine->all->is_stopped) {
         return routine_fail(routine, "TRYAGAIN the node stops");
     }
-    struct round *round = mem_alloc(sizeof *round + count * sizeof round->calls[0]);
-    round->routine = routine;
-    round->busy = count;
+    struct round *round = round_create(routine, count);
     for (uint32_t g = 0; g < count; g++) {
         struct call_request request = {.group = g,
                                        .id = g > 0 ? COMMAND_ID_VERSIONS : COMMAND_ID_GET,
                                        .args = {bytes_of_text(g > 0 ? "" : metadata_key)}};
-        call_init(&round->calls[g], on_called);
-        round->calls[g].owner = round;
         call_start(&round->calls[g], router, &request);
     }
     bool is_good = routine_sleep(routine, patience_ms);

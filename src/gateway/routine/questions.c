@@ -20,8 +20,6 @@ struct message {
     struct bytes body;
 };
 
-static void run_poll(struct routine *routine);
-
 /* The question of a newer build gets an empty row. */
 static const struct question_row *find_row(const struct routines *all,
                                            enum question_kind kind,
@@ -89,13 +87,6 @@ static bool is_answered(const struct routine *routine)
            (routine->has_yes && routine->question->ends_at_yes);
 }
 
-/* Returns NULL once the poll is cancelled. */
-static struct routine_poll *poll_of(const struct routine *routine)
-{
-    struct routine_request *r = routine->request;
-    return r != NULL ? container_of(r, struct routine_poll, request) : NULL;
-}
-
 static void take_answer(struct routines *all,
                         uint32_t node,
                         uint64_t correlation_id,
@@ -107,10 +98,9 @@ static void take_answer(struct routines *all,
         if (routine->correlation_id != correlation_id || correlation_id == 0) {
             continue;
         }
-        if (routine->run == run_poll) {
-            struct routine_poll *poll = poll_of(routine);
-            if (poll != NULL) {
-                poll->answered(poll, node, text);
+        if (routine->question == NULL) {
+            if (routine->request != NULL) {
+                routine->request->answered(routine->request, node, text);
             }
             routine_wake(routine);
             return;
@@ -252,36 +242,8 @@ bool routine_ask_node(struct routine *routine,
     return goes_on;
 }
 
-/* ---- polls ----------------------------------------------------------------------------------- */
-
-static void run_poll(struct routine *routine)
+void routine_await_answers(struct routine *routine)
 {
-    struct routine_poll *poll = poll_of(routine);
-    if (poll != NULL) {
-        open_question(routine, poll->kind);
-        poll->run(poll);
-        routine->correlation_id = 0;
-    }
-}
-
-bool routine_poll_start(struct routines *all, struct routine_poll *poll)
-{
-    if (all->is_stopped || all->count >= ROUTINES_MAX) {
-        return false;
-    }
-    poll->request.routine = routine_start(all, run_poll, 0);
-    poll->request.routine->request = &poll->request;
-    return true;
-}
-
-bool routine_poll_ask(struct routine_poll *poll, uint32_t node, struct bytes question)
-{
-    struct routine *routine = poll->request.routine;
-    return question_send(routine->all, node, poll->kind, routine->correlation_id, question);
-}
-
-bool routine_poll_wait(struct routine_poll *poll, uint64_t ms)
-{
-    struct routine *routine = poll->request.routine;
-    return routine_sleep(routine, ms) && routine->request != NULL;
+    routine->question = NULL;
+    routine->correlation_id = env_random(routine->all->env) | 1;
 }

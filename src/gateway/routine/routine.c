@@ -7,6 +7,8 @@
 
 #define STEP_PAUSE_MS 1u
 #define RESERVE_PAUSE_MS 5u
+/* A connection has one routine at most, but those of clients that have gone run to their end. */
+#define ROUTINES_MAX LIMIT_DEFAULT_CONNECTIONS
 /* No prepared command accepts a longer argument. */
 #define ARG_BYTES_MAX (1u + LIMIT_LIBRARIES_BYTES)
 
@@ -64,7 +66,7 @@ static void routine_destroy(struct routine *routine)
 {
     ensure(!routine->is_running);
     fiber_destroy(routine->fiber);
-    ensure(routine->reservations == 0 && routine->correlation_id == 0 && routine->all->count > 0);
+    ensure(routine->reservations == 0 && routine->all->count > 0);
     list_remove(&routine->link);
     routine->all->count--;
     buf_deinit(&routine->out);
@@ -223,6 +225,11 @@ bool routine_fail(struct routine *routine, const char *text)
     return false;
 }
 
+bool routine_has_level(struct routine *routine, uint32_t level, const char *error)
+{
+    return *routine->all->level >= level || routine_fail(routine, error);
+}
+
 bool routine_has_time(struct routine *routine)
 {
     return is_in_time(routine) ||
@@ -263,7 +270,7 @@ void routine_renew(struct routine *routine)
         env_now_us(all->env) + (uint64_t)router_request_timeout_ms(all->router) * MS_US;
 }
 
-static struct routine *routine_create(struct routines *all, void (*run)(struct routine *routine))
+static struct routine *routine_create(struct routines *all, routine_fn run)
 {
     struct routine *routine = mem_alloc_zero(sizeof *routine);
     routine->all = all;
@@ -283,24 +290,29 @@ static struct routine *routine_create(struct routines *all, void (*run)(struct r
     return routine;
 }
 
-struct routine *routine_start(struct routines *all,
-                              void (*run)(struct routine *),
-                              uint64_t delay_ms)
+struct routine *routine_start(struct routines *all, routine_fn run, uint64_t delay_ms)
 {
     struct routine *routine = routine_create(all, run);
     env_timer_start(all->env, &routine->timer, delay_ms);
     return routine;
 }
 
-void routine_start_once(struct routines *all,
-                        bool *is_alive,
-                        void (*run)(struct routine *),
-                        uint64_t delay_ms)
+void routine_start_once(struct routines *all, bool *is_alive, routine_fn run, uint64_t delay_ms)
 {
     if (!*is_alive && !all->is_stopped) {
         *is_alive = true;
         routine_start(all, run, delay_ms)->is_alive = is_alive;
     }
+}
+
+bool routine_submit(struct routines *all, struct routine_request *r, routine_fn run)
+{
+    if (all->is_stopped || all->count >= ROUTINES_MAX) {
+        return false;
+    }
+    r->routine = routine_start(all, run, 0);
+    r->routine->request = r;
+    return true;
 }
 
 void routine_linger(struct routine *routine, uint64_t delay_ms)

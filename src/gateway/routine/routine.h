@@ -13,10 +13,9 @@
 #include "replication/peer/channel.h"
 
 #define ROUTINE_SERVICES_MAX 8u
-/* A connection has one routine at most, but those of clients that have gone run to their end. */
-#define ROUTINES_MAX LIMIT_DEFAULT_CONNECTIONS
 
 struct routine;
+typedef void (*routine_fn)(struct routine *routine);
 
 struct peer_question {
     enum question_kind kind;
@@ -38,7 +37,7 @@ struct question_row {
 };
 
 struct preparation_row {
-    void (*run)(struct routine *routine);
+    routine_fn run;
     /* This is optional. It returns true if it has prepared the command without a routine. */
     bool (*try_at_once)(void *state,
                         const struct command *command,
@@ -90,8 +89,8 @@ struct routine_request {
     uint16_t pass;       /* of the connection (format/loading.h); DOUGONG LOAD changes it */
     struct buf prepared; /* receives a program, or a reply */
     void (*done)(struct routine_request *r);
-    /* private */
-    struct routine *routine;
+    void (*answered)(struct routine_request *r, uint32_t node, struct bytes text); /* optional */
+    struct routine *routine; /* NULL unless the request is unfinished; callers only read this */
 };
 
 /*
@@ -99,7 +98,7 @@ struct routine_request {
  * Nothing that was borrowed from a service's state is valid after such a call.
  *
  * A routine waits for one thing at a time: its call, a worker, or its timer, which the answers
- * of peers may cut short. It ends with no reservation and no open question.
+ * of peers may cut short. It ends with no reservation.
  */
 struct routine {
     struct list link; /* in routines.list */
@@ -118,13 +117,13 @@ struct routine {
     struct buf answer; /* the text in the first yes of a peer */
     bool is_renewal;   /* Its calls renew a lease, and so overtake data (ROUTER-33). */
     /* private */
-    void (*run)(struct routine *routine);
+    routine_fn run;
     struct buf arg_bytes;
     struct execution execution;
     struct fiber *fiber;
     struct env_timer timer;
     bool *is_alive;                      /* see routine_start_once; may be NULL */
-    const struct question_row *question; /* the last that it has asked */
+    const struct question_row *question; /* NULL after routine_await_answers */
     uint64_t correlation_id;             /* of the open question to the peers, or 0 */
     uint32_t awaited;      /* peers that have not answered it; above 0 while the routine waits */
     uint32_t yes_node;     /* that has said the first yes; 0 for this one */
@@ -161,21 +160,20 @@ MUST_CHECK bool routine_prepare(struct routines *all,
                                 size_t arg_count);
 /* Forgets an unfinished request. What it has begun to change may still be changed. */
 void routine_cancel(struct routine_request *r);
+/* Starts a routine for the request, unless the node stops or has too many. done() comes later. */
+MUST_CHECK bool routine_submit(struct routines *all, struct routine_request *r, routine_fn run);
 /* Starts a routine without a request, in a later turn. */
-struct routine *routine_start(struct routines *all,
-                              void (*run)(struct routine *),
-                              uint64_t delay_ms);
+struct routine *routine_start(struct routines *all, routine_fn run, uint64_t delay_ms);
 /* Does the same unless the node stops or *is_alive is set, which it is until the routine ends. */
-void routine_start_once(struct routines *all,
-                        bool *is_alive,
-                        void (*run)(struct routine *),
-                        uint64_t delay_ms);
+void routine_start_once(struct routines *all, bool *is_alive, routine_fn run, uint64_t delay_ms);
 /* Delays the end of such a routine, and so the start of the next. */
 void routine_linger(struct routine *routine, uint64_t delay_ms);
 /* Gives the routine the whole request timeout from now on. */
 void routine_renew(struct routine *routine);
 /* Writes an error reply and returns false. */
 bool routine_fail(struct routine *routine, const char *text);
+/* Returns false, with that error reply, unless all nodes have confirmed the level. */
+MUST_CHECK bool routine_has_level(struct routine *routine, uint32_t level, const char *error);
 /* Returns false, with an error reply, once the request timeout has passed. */
 MUST_CHECK bool routine_has_time(struct routine *routine);
 /* Waits for this time, or until routine_wake. */
@@ -225,28 +223,19 @@ MUST_CHECK bool routine_ask_node(struct routine *routine,
                                  struct bytes about,
                                  uint64_t wait_ms);
 
-/* A poll is a routine whose owner asks single nodes, and keeps track of their answers itself. */
-struct routine_poll {
-    struct routine_request request; /* The caller sets `done`, and may cancel it. */
-    enum question_kind kind;
-    /* Runs as a routine, from a later turn on. Only this may call the last two functions below. */
-    void (*run)(struct routine_poll *poll);
-    void (*answered)(struct routine_poll *poll, uint32_t node, struct bytes answer);
-};
-
-/* Returns false if the node stops, or has too many routines. */
-MUST_CHECK bool routine_poll_start(struct routines *all, struct routine_poll *poll);
-/* Returns false if the question cannot be sent. */
-MUST_CHECK bool routine_poll_ask(struct routine_poll *poll, uint32_t node, struct bytes question);
-/* Waits for an answer, or for this time. After false the poll may be freed, and `run` must end. */
-MUST_CHECK bool routine_poll_wait(struct routine_poll *poll, uint64_t ms);
+/*
+ * Until the routine ends, each answer to its correlation_id goes to request->answered and wakes it.
+ * The routine asks with question_send, and keeps track of the nodes itself.
+ */
+void routine_await_answers(struct routine *routine);
 
 /* each_group.c */
-/* It may wait. False ends the round. */
-typedef bool (*routine_take_fn)(struct routine *routine,
-                                uint32_t group,
-                                const struct resp_value *value,
-                                void *context);
+struct group_answer {
+    uint32_t group;
+    struct resp_value value;
+};
+/* This callback may wait. If it returns false, no further answer is handed over. */
+typedef bool (*routine_take_fn)(struct routine *routine, struct group_answer answer, void *context);
 /*
  * Sends the request to all groups from request->group on, many at once, and hands over their
  * answers in that order. Groups behind one that ends the round may have got it too.
@@ -287,11 +276,9 @@ MUST_CHECK bool routine_extend_series(struct routine *routine,
                                       const struct series *series,
                                       int64_t version,
                                       struct bytes value);
-/* Reads one version, which is empty if it has been trimmed. It borrows from routine->call. */
-MUST_CHECK bool routine_read_version(struct routine *routine,
-                                     const struct series *series,
-                                     int64_t version,
-                                     struct bytes *out_stored);
+/* These two leave their result in routine->call.value. A version that is trimmed is empty. */
+MUST_CHECK bool routine_ask_newest(struct routine *routine, const char *key);
+MUST_CHECK bool routine_read_version(struct routine *routine, const char *key, int64_t version);
 /* Empties a version that the newest does not need. Version 0 is not stored, and is left alone. */
 void routine_trim_series(struct routine *routine, const struct series *series, int64_t version);
 

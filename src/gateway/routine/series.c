@@ -22,26 +22,25 @@ bool routine_ask_version(struct routine *routine,
     return routine_ask_metadata(routine, id, key, args);
 }
 
-bool routine_read_version(struct routine *routine,
-                          const struct series *series,
-                          int64_t version,
-                          struct bytes *out_stored)
+bool routine_ask_newest(struct routine *routine, const char *key)
 {
-    bool is_good =
-        routine_ask_version(routine, series->key, COMMAND_ID_HGET, version, (struct bytes){0});
-    *out_stored = is_good ? routine->call.value.text : (struct bytes){0};
-    return is_good;
+    return routine_ask_version(routine, key, COMMAND_ID_HLEN, 0, (struct bytes){0});
+}
+
+bool routine_read_version(struct routine *routine, const char *key, int64_t version)
+{
+    return routine_ask_version(routine, key, COMMAND_ID_HGET, version, (struct bytes){0});
 }
 
 /* Returns false only after an error. A version that has been emptied meanwhile is skipped. */
 static bool fetch(struct routine *routine, const struct series *series, int64_t version)
 {
-    struct bytes stored;
+    const struct bytes *stored = &routine->call.value.text;
     if (!routine_reserve(routine, bytes_of_text(series->key))) {
         return true;
     }
-    bool is_good = routine_read_version(routine, series, version, &stored) &&
-                   (stored.size == 0 || series->take(routine, stored, version));
+    bool is_good = routine_read_version(routine, series->key, version) &&
+                   (stored->size == 0 || series->take(routine, *stored, version));
     routine_release(routine, bytes_of_text(series->key));
     return is_good;
 }
@@ -51,8 +50,7 @@ bool routine_read_series(struct routine *routine, const struct series *series)
     int64_t newest = 0;
     int64_t known_before = *series->known;
     do {
-        if (!routine_has_time(routine) ||
-            !routine_ask_version(routine, series->key, COMMAND_ID_HLEN, 0, (struct bytes){0})) {
+        if (!routine_has_time(routine) || !routine_ask_newest(routine, series->key)) {
             return false;
         }
         newest = routine->call.value.integer;
@@ -97,18 +95,15 @@ static void fill_gaps(struct routine *routine,
     bool goes_on = true;
     for (int64_t version = last - 1; goes_on && version > 0; version--) {
         routine_renew(routine);
-        goes_on =
-            routine_ask_version(routine, series->key, COMMAND_ID_HLEN, 0, (struct bytes){0}) &&
-            routine->call.value.integer < last &&
-            routine_ask_version(routine, series->key, COMMAND_ID_HSETNX, version, value);
+        goes_on = routine_ask_newest(routine, series->key) && routine->call.value.integer < last &&
+                  routine_ask_version(routine, series->key, COMMAND_ID_HSETNX, version, value);
     }
 }
 
 void routine_restate_series(struct routine *routine, const struct series *series, int64_t last)
 {
     struct buf value = buf_empty(BUF_UNBOUNDED);
-    bool goes_on = routine_read_series(routine, series) &&
-                   routine_ask_version(routine, series->key, COMMAND_ID_HLEN, 0, (struct bytes){0});
+    bool goes_on = routine_read_series(routine, series) && routine_ask_newest(routine, series->key);
     int64_t version = goes_on ? routine->call.value.integer + 1 : 0;
     goes_on = goes_on && version <= last && series->restate(routine, version, &value);
     for (; goes_on && version <= last; version++) {

@@ -71,6 +71,7 @@ enum policy {
     POLICY_REPLACE, /* Those of the same names go. */
     POLICY_FLUSH,   /* All others go. */
     POLICY_DELETE,  /* The one that args[2] names goes, and must exist. */
+    POLICY_CHECK,   /* Nothing is stored. */
 };
 
 struct change {
@@ -161,44 +162,41 @@ static bool apply(const struct change *change)
     return is_stored;
 }
 
-static void change_init(struct change *change, struct routine *routine, enum policy policy)
+/* Adds the libraries in the input to the change, or returns false after writing an error reply. */
+typedef bool (*load_fn)(struct change *change, struct bytes input);
+
+/* Loads the input, unless `load` is NULL, and stores the result. FUNCTION LOAD gets its reply. */
+static bool carry_out(struct routine *routine, enum policy policy, load_fn load, struct bytes input)
 {
-    *change = (struct change){.routine = routine, .policy = policy};
-    libraries_init(&change->added);
-    buf_init(&change->name, BUF_UNBOUNDED);
+    struct change change = {.routine = routine, .policy = policy, .name = buf_empty(BUF_UNBOUNDED)};
+    libraries_init(&change.added);
+    bool is_done =
+        (load == NULL || load(&change, input)) && (policy == POLICY_CHECK || apply(&change));
+    if (is_done && routine->command != NULL &&
+        routine->command->preparation == PREPARE_FUNCTION_LOAD) {
+        resp_write_bulk(&routine->out, buf_bytes(&change.name));
+    }
+    libraries_deinit(&change.added);
+    buf_deinit(&change.name);
+    return is_done;
 }
 
-/* Applies a change that is complete, and frees it in any case. */
-static void conclude(struct change *change, bool is_complete)
+static void confirm(struct routine *routine, bool is_done)
 {
-    struct routine *routine = change->routine;
-    if (is_complete && apply(change)) {
-        if (routine->command->preparation == PREPARE_FUNCTION_LOAD) {
-            resp_write_bulk(&routine->out, buf_bytes(&change->name));
-        } else {
-            resp_write_simple(&routine->out, "OK");
-        }
+    if (is_done) {
+        resp_write_simple(&routine->out, "OK");
     }
-    libraries_deinit(&change->added);
-    buf_deinit(&change->name);
 }
 
 bool libraries_flush(struct routine *routine)
 {
-    struct change change;
-    change_init(&change, routine, POLICY_FLUSH);
-    bool is_done = libraries_read(routine) &&
-                   (scripts_of(routine)->libraries.names.count == 0 || apply(&change));
-    conclude(&change, false);
-    return is_done;
+    return libraries_read(routine) && (scripts_of(routine)->libraries.names.count == 0 ||
+                                       carry_out(routine, POLICY_FLUSH, NULL, (struct bytes){0}));
 }
 
 void libraries_restate(struct routine *routine)
 {
-    struct change change;
-    change_init(&change, routine, POLICY_APPEND);
-    (void)apply(&change);
-    conclude(&change, false);
+    (void)carry_out(routine, POLICY_APPEND, NULL, (struct bytes){0});
 }
 
 /* ---- loading --------------------------------------------------------------------------------- */
@@ -308,7 +306,6 @@ static void refuse_arity(struct routine *routine)
 
 void function_load(struct routine *routine)
 {
-    struct change change;
     for (size_t i = 2; i + 1 < routine->arg_count; i++) {
         if (!bytes_equal_nocase(routine->args[i], "replace")) {
             resp_write_errorf(&routine->out,
@@ -318,8 +315,8 @@ void function_load(struct routine *routine)
             return;
         }
     }
-    change_init(&change, routine, routine->arg_count > 3 ? POLICY_REPLACE : POLICY_LOAD);
-    conclude(&change, load(&change, routine_last_arg(routine)));
+    enum policy policy = routine->arg_count > 3 ? POLICY_REPLACE : POLICY_LOAD;
+    (void)carry_out(routine, policy, load, routine_last_arg(routine));
 }
 
 void function_restore(struct routine *routine)
@@ -330,15 +327,13 @@ void function_restore(struct routine *routine)
         [POLICY_FLUSH] = "flush",
     };
     struct bytes word = routine->arg_count > 3 ? routine->args[3] : bytes_of_text("append");
-    struct change change;
     if (routine->arg_count > 4) {
         refuse_arity(routine);
         return;
     }
     for (enum policy p = POLICY_APPEND; p <= POLICY_FLUSH; p++) {
         if (bytes_equal_nocase(word, policies[p])) {
-            change_init(&change, routine, p);
-            conclude(&change, load_payload(&change, routine->args[2]));
+            confirm(routine, carry_out(routine, p, load_payload, routine->args[2]));
             return;
         }
     }
@@ -349,48 +344,32 @@ void function_restore(struct routine *routine)
 
 void libraries_restore(struct routine *routine)
 {
-    struct change change;
-    change_init(&change, routine, POLICY_FLUSH);
-    conclude(&change, load_stored(&change, routine_last_arg(routine)));
+    confirm(routine, carry_out(routine, POLICY_FLUSH, load_stored, routine_last_arg(routine)));
 }
 
 bool libraries_check(struct routine *routine, struct bytes stored)
 {
-    struct change change;
-    change_init(&change, routine, POLICY_FLUSH);
-    bool is_good = stored.size == 0 || load_stored(&change, stored);
-    conclude(&change, false);
-    return is_good;
+    return stored.size == 0 || carry_out(routine, POLICY_CHECK, load_stored, stored);
 }
 
 bool libraries_replace(struct routine *routine, struct bytes stored)
 {
-    struct change change;
-    if (stored.size == 0) {
-        return libraries_flush(routine);
-    }
-    change_init(&change, routine, POLICY_FLUSH);
-    bool is_done = load_stored(&change, stored) && apply(&change);
-    conclude(&change, false);
-    return is_done;
+    return stored.size == 0 ? libraries_flush(routine)
+                            : carry_out(routine, POLICY_FLUSH, load_stored, stored);
 }
 
 void function_delete(struct routine *routine)
 {
-    struct change change;
-    change_init(&change, routine, POLICY_DELETE);
-    conclude(&change, true);
+    confirm(routine, carry_out(routine, POLICY_DELETE, NULL, (struct bytes){0}));
 }
 
 void function_flush(struct routine *routine)
 {
-    struct change change;
     if (routine->arg_count > 3) {
         refuse_arity(routine);
     } else if (!scripts_has_flush_mode(routine)) {
         resp_write_error(&routine->out, "ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
     } else {
-        change_init(&change, routine, POLICY_FLUSH);
-        conclude(&change, true);
+        confirm(routine, carry_out(routine, POLICY_FLUSH, NULL, (struct bytes){0}));
     }
 }

@@ -27,16 +27,12 @@ bool libraries_revoke(struct routine *routine, int64_t version)
     struct call_request revoke = {ROUTER_ALL_GROUPS,
                                   COMMAND_ID_REVOKE,
                                   .args = {bytes_of_text("")}};
-    if (!routine_ask_version(routine, ANNOUNCED_KEY, COMMAND_ID_HSET, version, bytes_of_text(""))) {
-        return false;
-    }
-    while (!routine_ask_group(routine, &revoke)) {
-        if (routine->all->is_stopped || routine->call.outcome != REPLY_MOVED) {
-            return false;
-        }
-        buf_clear(&routine->out, 0);
-    }
-    return true;
+    return routine_ask_version(routine,
+                               ANNOUNCED_KEY,
+                               COMMAND_ID_HSET,
+                               version,
+                               bytes_of_text("")) &&
+           routine_ask_past_splits(routine, &revoke);
 }
 
 /* ---- the refresher --------------------------------------------------------------------------- */

@@ -62,12 +62,11 @@ static bool install(struct routine *routine,
 /* A base is emptied only when there is a newer one, which the series then goes on to read. */
 static bool take_with_base(struct routine *routine, struct bytes stored, int64_t version)
 {
-    struct bytes whole;
+    const struct bytes *whole = &routine->call.value.text;
     struct buf patches = buf_empty(BUF_UNBOUNDED);
     buf_append_bytes(&patches, stored);
-    bool is_good =
-        routine_read_version(routine, &users_of(routine)->series, patches_base(stored), &whole) &&
-        (whole.size == 0 || install(routine, whole, buf_bytes(&patches), version));
+    bool is_good = routine_read_version(routine, USERS_KEY, patches_base(stored)) &&
+                   (whole->size == 0 || install(routine, *whole, buf_bytes(&patches), version));
     buf_deinit(&patches);
     return is_good;
 }

@@ -108,7 +108,7 @@ struct relay_part {
 };
 
 struct relay {
-    struct routine_poll poll;
+    struct routine_request poll;
     struct session *session;
     struct session_request *request; /* NULL until the handlers have run, and for REDIRECT */
     struct list jobs;
@@ -173,7 +173,7 @@ bool poll_concerns(const struct server *s, const struct relay_job *job, uint32_t
 void poll_begin_job(struct relay *relay, struct relay_job *job);
 /* Asks until no part can get further. Returns false if the relay may have been freed. */
 MUST_CHECK bool poll_run_job(struct relay *relay);
-void poll_answered(struct routine_poll *poll, uint32_t node, struct bytes answer);
+void poll_answered(struct routine_request *poll, uint32_t node, struct bytes answer);
 void poll_free_parts(struct relay *relay);
 
 /* merge.c */

@@ -192,7 +192,7 @@ static bool has_lost_link(const struct relay *relay, uint32_t node)
            (!link->is_up || link->connection != relay->parts[node].connection);
 }
 
-void poll_answered(struct routine_poll *poll, uint32_t node, struct bytes answer)
+void poll_answered(struct routine_request *poll, uint32_t node, struct bytes answer)
 {
     struct relay *relay = container_of(poll, struct relay, poll);
     struct decoder d = decoder_of(answer);
@@ -216,6 +216,7 @@ static void ask(struct relay *relay, uint32_t node)
     struct server *s = server_of(relay);
     struct relay_part *part = &relay->parts[node];
     struct buf question = buf_empty(BUF_UNBOUNDED);
+    uint64_t id = relay->poll.routine->correlation_id;
     part->asked = ++relay->question_last;
     part->connection = s->remote->channel.links[node].connection;
     buf_append_u64(&question, part->asked);
@@ -227,7 +228,7 @@ static void ask(struct relay *relay, uint32_t node)
         (void)server_answer_poll(s, &own);
         poll_answered(&relay->poll, node, buf_bytes(&answer));
         buf_deinit(&answer);
-    } else if (!routine_poll_ask(&relay->poll, node, buf_bytes(&question))) {
+    } else if (!question_send(s->options.routines, node, QUESTION_POLL, id, buf_bytes(&question))) {
         part->asked = 0;
         part->state = PART_FAILED;
     }
@@ -235,6 +236,13 @@ static void ask(struct relay *relay, uint32_t node)
 }
 
 /* ---- rounds ---------------------------------------------------------------------------------- */
+
+/* Waits for an answer, or for this time. After false the relay may have been freed. */
+static bool await_any(struct relay *relay, uint64_t ms)
+{
+    struct routine *routine = relay->poll.routine;
+    return routine_sleep(routine, ms) && routine->request != NULL;
+}
 
 /* Gives up the questions that will get no answer, and returns whether others are left. */
 static bool has_open_questions(struct relay *relay, bool is_late)
@@ -271,12 +279,12 @@ static bool await_answers(struct relay *relay)
     uint64_t until_us = env_now_us(env) + answer_ms(relay) * MS_US;
     uint64_t wait_ms = 1;
     do {
-        if (!routine_poll_wait(&relay->poll, wait_ms)) {
+        if (!await_any(relay, wait_ms)) {
             return false;
         }
         wait_ms = LOOK_MS;
     } while (has_open_questions(relay, env_now_us(env) >= until_us));
-    return relay->job->order.kind != RELAY_TLS || routine_poll_wait(&relay->poll, LOOK_MS);
+    return relay->job->order.kind != RELAY_TLS || await_any(relay, LOOK_MS);
 }
 
 /* Asks the nodes within reach whose parts are due. Returns false if there is none. */
@@ -337,7 +345,7 @@ bool poll_run_job(struct relay *relay)
         if (relay->is_too_long || !awaits_link) {
             break;
         }
-        if (!routine_poll_wait(&relay->poll, LOOK_MS)) {
+        if (!await_any(relay, LOOK_MS)) {
             return false;
         }
     }

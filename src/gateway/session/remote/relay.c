@@ -23,7 +23,7 @@ void session_relay_end(struct session *session)
     if (relay == NULL) {
         return;
     }
-    routine_cancel(&relay->poll.request);
+    routine_cancel(&relay->poll);
     poll_free_parts(relay);
     list_drain(link, &relay->jobs) {
         buf_deinit(&job_of(link)->arguments);
@@ -36,9 +36,13 @@ void session_relay_end(struct session *session)
 
 /* ---- running --------------------------------------------------------------------------------- */
 
-static void run_jobs(struct routine_poll *poll)
+static void run_jobs(struct routine *routine)
 {
-    struct relay *relay = container_of(poll, struct relay, poll);
+    if (routine->request == NULL) {
+        return;
+    }
+    struct relay *relay = container_of(routine->request, struct relay, poll);
+    routine_await_answers(routine);
     list_each(link, &relay->jobs) {
         poll_begin_job(relay, job_of(link));
         if (!poll_run_job(relay)) {
@@ -50,7 +54,7 @@ static void run_jobs(struct routine_poll *poll)
 
 static void on_done(struct routine_request *request)
 {
-    struct relay *relay = container_of(request, struct relay, poll.request);
+    struct relay *relay = container_of(request, struct relay, poll);
     struct session *session = relay->session;
     struct session_request *r = relay->request;
     if (r == NULL) {
@@ -70,15 +74,14 @@ static void on_done(struct routine_request *request)
 static bool start(struct relay *relay)
 {
     struct server *s = relay->session->server;
-    relay->poll = (struct routine_poll){
-        .request = {.prepared = buf_empty(BUF_UNBOUNDED), .done = on_done},
-        .kind = QUESTION_POLL,
-        .run = run_jobs,
+    relay->poll = (struct routine_request){
+        .prepared = buf_empty(BUF_UNBOUNDED),
+        .done = on_done,
         .answered = poll_answered,
     };
     relay->retry_until_us =
         env_now_us(s->env) + env_patience_ms(s->env, RETRY_MS, RETRY_TRIPS) * MS_US;
-    if (routine_poll_start(s->options.routines, &relay->poll)) {
+    if (routine_submit(s->options.routines, &relay->poll, run_jobs)) {
         return true;
     }
     relay->cannot_ask = true;
@@ -94,7 +97,7 @@ bool session_relay_start(struct session_request *r)
 {
     struct session *session = r->session;
     struct relay *relay = session->relay;
-    if (relay->poll.run != NULL) {
+    if (relay->poll.done != NULL) {
         /* The relay is a later command's, unless this is the CLIENT TRACKING that has waited. */
         if (r->command != NULL && r->command->handler == client_tracking_run) {
             session_relay_end(session);
@@ -135,7 +138,7 @@ static bool add_job(struct session *session, struct relay_job *job)
         session->relay->session = session;
         list_init(&session->relay->jobs);
     }
-    ensure(session->relay->poll.run == NULL);
+    ensure(session->relay->poll.done == NULL);
     struct relay_job *copy = mem_alloc(sizeof *copy);
     *copy = *job;
     list_append(&session->relay->jobs, &copy->link);

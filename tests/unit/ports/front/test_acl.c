@@ -66,25 +66,30 @@ void routine_cancel(struct routine_request *r)
     preparing = r == preparing ? NULL : preparing;
 }
 
-bool routine_poll_start(struct routines *c, struct routine_poll *poll)
+bool routine_submit(struct routines *all, struct routine_request *r, void (*run)(struct routine *))
 {
-    (void)c;
-    (void)poll;
+    (void)all, (void)r, (void)run;
     return false;
 }
 
-bool routine_poll_ask(struct routine_poll *poll, uint32_t node, struct bytes question)
+void routine_await_answers(struct routine *routine)
 {
-    (void)poll;
-    (void)node;
-    (void)question;
+    (void)routine;
+}
+
+bool question_send(struct routines *all,
+                   uint32_t node,
+                   enum question_kind kind,
+                   uint64_t correlation_id,
+                   struct bytes about)
+{
+    (void)all, (void)node, (void)kind, (void)correlation_id, (void)about;
     return false;
 }
 
-bool routine_poll_wait(struct routine_poll *poll, uint64_t ms)
+bool routine_sleep(struct routine *routine, uint64_t delay_ms)
 {
-    (void)poll;
-    (void)ms;
+    (void)routine, (void)delay_ms;
     return false;
 }
 
