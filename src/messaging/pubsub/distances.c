@@ -8,8 +8,6 @@
 #define MEASURE_EVERY_US (100 * MS_US)
 /* A node that is no more than this farther than a majority is always waited for. */
 #define NEAR_MS 5u
-/* A connection may have so many windows of a link unacknowledged, which lets that window grow. */
-#define WINDOWS 2u
 
 static bool is_majority_within(const struct pubsub *p, uint32_t round_trip_ms)
 {
@@ -53,7 +51,6 @@ void distances_update(struct pubsub *p, uint64_t now_us)
         longest_ms = MAX(longest_ms, l->round_trip_ms);
     }
     uint32_t base_ms = majority_ms(p, longest_ms);
-    p->window_bytes = 0;
     p->has_farther = longest_ms > base_ms + NEAR_MS;
     for (uint32_t node = 1; node <= p->link_count; node++) {
         struct link *l = links_of(p, node);
@@ -66,10 +63,6 @@ void distances_update(struct pubsub *p, uint64_t now_us)
         }
         if (l->distance == DISTANCE_NEAR && all->measure(all->owner, node)->full_ms > 0) {
             p->full_us = now_us;
-        }
-        if (l->distance == DISTANCE_NEAR && l->round_trip_ms > NEAR_MS) {
-            uint64_t bytes = WINDOWS * all->measure(all->owner, node)->window_bytes;
-            p->window_bytes = MAX(p->window_bytes, MIN(bytes, PUBSUB_WINDOW_BYTES_MAX));
         }
     }
 }
@@ -84,9 +77,4 @@ void distances_note_message(struct pubsub *p, struct topic_name channel)
             l->concerned = p->position;
         }
     }
-}
-
-uint64_t pubsub_window_bytes(const struct pubsub *p)
-{
-    return p->window_bytes;
 }

@@ -18,7 +18,6 @@
 /* A node that lacks messages waits this long for a link to their publisher, which repeats them. */
 #define PUBSUB_GRACE_MS 2000u
 #define PUBSUB_GRACE_TRIPS 12u
-#define PUBSUB_WINDOW_BYTES_MAX ((uint64_t)16u * MIB)
 /* The messages that can be repeated take between once and twice this many bytes. */
 #define PUBSUB_RECENT_BYTES (1024u * 1024u)
 /* One delivery takes about as long as this many steps of matching. */
@@ -123,9 +122,6 @@ static inline uint64_t pubsub_steps_for(struct pubsub_audience audience)
  * text must fit their limits.
  */
 void pubsub_publish(struct pubsub *p, struct topic_name channel, struct bytes text);
-
-/* Returns how many unacknowledged bytes keep the links to a distant majority busy, or else 0. */
-uint64_t pubsub_window_bytes(const struct pubsub *p);
 
 /* The caller owns the waiter, and keeps it alive until done() or the end of the node. */
 struct pubsub_waiter {

@@ -163,7 +163,6 @@ struct pubsub {
     uint64_t concerns_all; /* the position after the last record that was no message */
     uint64_t full_us;      /* when a near link was last seen to be full */
     uint64_t measures_us;  /* when the distances are next looked at */
-    uint64_t window_bytes; /* see pubsub_window_bytes */
     bool has_farther;      /* Some link is not DISTANCE_NEAR. */
     bool has_understated;  /* see links_told_count */
     bool is_stopped;
