@@ -157,6 +157,9 @@ struct node *node_create(struct env *env, const struct node_options *options)
     node->options = *options;
     node->settings =
         options->settings != NULL ? *options->settings : (struct settings)SETTINGS_DEFAULT;
+    if (options->config.max_clients > 0) {
+        node->settings.max_clients = options->config.max_clients;
+    }
     node->settings.is_expiring = !options->is_expiry_off;
     uint32_t packet_bytes = (uint32_t)options->config.zookeeper_packet_bytes_max;
     node->settings.zookeeper_max_buffer =

@@ -91,9 +91,7 @@ void node_admin_fit_clients(struct node *node)
                 "`ulimit -Hn`, or LimitNOFILE in the unit",
                 (unsigned)wanted,
                 (unsigned)most);
-    }
-    if (wanted > 0) {
-        node->settings.max_clients = MIN(wanted, most);
+        node->settings.max_clients = most;
     }
 }
 

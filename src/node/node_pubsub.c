@@ -17,7 +17,8 @@ void node_pubsub_create(struct node *node)
         .excuses_full_links =
             router_request_timeout_ms(node->router) >= ROUTER_REQUEST_TIMEOUT_MS_DEFAULT,
         .hash_seed = get_u64_le(node->cluster.identity.node),
-        .event_flags = &node->settings.event_flags,
+        .take_setting = remembered_take_events,
+        .owner = &node->server.remembered,
         .capacity = {&node->settings.max_clients, &node->cluster.level},
     };
     node->pubsub = pubsub_create(&options);

@@ -381,8 +381,8 @@ static enum command_result set_run(struct command_call *call)
     }
     for (size_t i = 0; i < count; i++) {
         setting_apply(pairs[i].setting, admin_of(call), pairs[i].value);
-        if (pairs[i].setting->type == SETTING_EVENTS && call->server->pubsub != NULL) {
-            pubsub_share_event_flags(call->server->pubsub);
+        if (pairs[i].setting->goes_by_pubsub && call->server->pubsub != NULL) {
+            pubsub_share_event_flags(call->server->pubsub, (uint32_t)pairs[i].value);
             call->client->has_subscribed = true; /* The reply waits for the other nodes. */
         }
     }

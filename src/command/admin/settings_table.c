@@ -26,10 +26,7 @@ static void show_hosts(const struct command_admin *admin, struct buf *out);
 static void show_port(const struct command_admin *admin, struct buf *out);
 static void show_tls_port(const struct command_admin *admin, struct buf *out);
 static void show_dir(const struct command_admin *admin, struct buf *out);
-static void show_value_limit(const struct command_admin *admin, struct buf *out);
-static void show_query_limit(const struct command_admin *admin, struct buf *out);
 static void show_output_limit(const struct command_admin *admin, struct buf *out);
-static void show_databases(const struct command_admin *admin, struct buf *out);
 static void show_copies(const struct command_admin *admin, struct buf *out);
 static void show_password(const struct command_admin *admin, struct buf *out);
 static void show_log_level(const struct command_admin *admin, struct buf *out);
@@ -84,7 +81,7 @@ const struct setting setting_table[] = {
          "a node takes at most a million connections"),
     {.name = "notify-keyspace-events", .type = SETTING_EVENTS, .change = SETTING_LIVE,
      .offset = offsetof(struct settings, event_flags), .limit = EVENTS_MISS - 1,
-     .hint = HINT_EVENTS},
+     .goes_by_pubsub = true, .hint = HINT_EVENTS},
     LIVE("slowlog-log-slower-than", slowlog_slower_than_us, -1, INT64_MAX, 0, NULL),
     LIVE("slowlog-max-len", slowlog_max_len, 0, INT64_MAX, 0, NULL),
     LIVE("timeout", client_timeout_s, 0, INT_MAX_32, 0, NULL),
@@ -116,7 +113,7 @@ const struct setting setting_table[] = {
     {.name = "port", .type = SETTING_NUMBER, .show = show_port, .max = UINT16_MAX,
      .hint = HINT_ADDRESS},
     SHOWN("dir", SETTING_PROTECTED, show_dir),
-    SHOWN("databases", SETTING_IMMUTABLE, show_databases),
+    {.name = "databases", .change = SETTING_IMMUTABLE, .number = LIMIT_DATABASES},
     {.name = "tls-port", .type = SETTING_NUMBER, .show = show_tls_port, .max = UINT16_MAX,
      .hint = "addresses are given at the start, see --tls-port"},
     IMMUTABLE("unixsocket", ""),
@@ -165,9 +162,9 @@ const struct setting setting_table[] = {
     /* Limits. */
     {.name = "client-output-buffer-limit", .type = SETTING_OUTPUT, .change = SETTING_LIVE,
      .show = show_output_limit, .offset = offsetof(struct settings, subscriber_bytes)},
-    {.name = "client-query-buffer-limit", .type = SETTING_MEMORY, .show = show_query_limit,
+    {.name = "client-query-buffer-limit", .type = SETTING_MEMORY, .number = LIMIT_COMMAND_BYTES,
      .min = BULK_BYTES_MIN, .max = INT64_MAX, .hint = HINT_LIMIT},
-    {.name = "proto-max-bulk-len", .type = SETTING_MEMORY, .show = show_value_limit,
+    {.name = "proto-max-bulk-len", .type = SETTING_MEMORY, .number = LIMIT_VALUE_BYTES,
      .min = BULK_BYTES_MIN, .max = INT64_MAX, .hint = HINT_LIMIT},
     LIVE("tcp-keepalive", keepalive_s, 0, INT_MAX_32, KEEPALIVE_S_MAX,
          "Linux takes at most 32767 seconds"),
@@ -217,7 +214,8 @@ const struct setting setting_table[] = {
     FIXED_NUMBER("min-replicas-max-lag", "10", 0, INT_MAX_32, HINT_REPLICAS),
 
     /* Users. */
-    {.name = "requirepass", .show = show_password, .hint = "set it by itself, and outside MULTI"},
+    {.name = "requirepass", .change = SETTING_PASSWORD, .show = show_password,
+     .hint = "set it by itself, and outside MULTI"},
     LIVE("acllog-max-len", acllog_max_len, 0, INT64_MAX, LIMIT_DENIALS, HINT_LIMIT),
     FIXED_CHOICE("acl-pubsub-default", "resetchannels", "allchannels, resetchannels",
                  "give each user the rule allchannels"),
@@ -269,18 +267,6 @@ static void show_dir(const struct command_admin *admin, struct buf *out)
     buf_append_text(out, admin->data_dir);
 }
 
-static void show_value_limit(const struct command_admin *admin, struct buf *out)
-{
-    (void)admin;
-    buf_printf(out, "%u", LIMIT_VALUE_BYTES);
-}
-
-static void show_query_limit(const struct command_admin *admin, struct buf *out)
-{
-    (void)admin;
-    buf_printf(out, "%u", LIMIT_COMMAND_BYTES);
-}
-
 static void show_output_limit(const struct command_admin *admin, struct buf *out)
 {
     buf_printf(out, "normal %u 0 0 slave 0 0 0 pubsub ", LIMIT_OUTPUT_BYTES);
@@ -295,12 +281,6 @@ static void show_password(const struct command_admin *admin, struct buf *out)
 static void show_copies(const struct command_admin *admin, struct buf *out)
 {
     buf_printf(out, "%" PRIu32, admin->copies != NULL ? admin->copies(admin->owner) : 0);
-}
-
-static void show_databases(const struct command_admin *admin, struct buf *out)
-{
-    (void)admin;
-    buf_printf(out, "%u", LIMIT_DATABASES);
 }
 
 static void show_log_level(const struct command_admin *admin, struct buf *out)
@@ -373,6 +353,8 @@ void setting_show(const struct setting *s, const struct command_admin *admin, st
         buf_printf(out, "%" PRId64, live_value(s, admin));
     } else if (s->change == SETTING_TLS) {
         buf_append_text(out, tls_settings_show(admin->tls, s->tls));
+    } else if (s->value == NULL) {
+        buf_printf(out, "%" PRIu32, s->number);
     } else {
         buf_append_text(out, s->value);
     }
@@ -631,7 +613,8 @@ bool setting_accepts(const struct setting *s,
     if (s->change == SETTING_CLUSTER) {
         return parse(s, text, out_value, problem);
     }
-    ensure(s->change == SETTING_FIXED || s->change == SETTING_LIVE);
+    ensure(s->change == SETTING_FIXED || s->change == SETTING_PASSWORD ||
+           s->change == SETTING_LIVE);
     /* A text may name only a part of its setting, and the rest then stays as it is. */
     *out_value = s->change == SETTING_LIVE ? live_value(s, admin) : 0;
     if (!parse(s, text, out_value, problem)) {

@@ -25,23 +25,27 @@ enum setting_type {
     SETTING_DATABASES, /* as in config/database_list.h */
 };
 
+/* tools/reference-doc takes the reach and the duration of a CONFIG SET from these comments. */
 enum setting_change {
     SETTING_FIXED,     /* CONFIG SET accepts only the current value */
     SETTING_IMMUTABLE, /* set at startup; CONFIG SET always fails */
     SETTING_PROTECTED, /* like IMMUTABLE, but with Redis' "protected" error */
-    SETTING_LIVE,      /* changeable; stored in struct settings */
-    SETTING_TLS,       /* changeable by admin->change_tls; stored in struct tls_settings */
-    SETTING_CLUSTER,   /* changeable by a routine; stored in struct evict_settings */
+    SETTING_LIVE,      /* Reaches all nodes in the client's scope. Lasts while one of them runs. */
+    SETTING_TLS,       /* Reaches the nodes of one server. Lasts until the node restarts. */
+    SETTING_CLUSTER,   /* Reaches all nodes. Lasts for good. */
+    SETTING_PASSWORD,  /* Reaches all nodes. Lasts for good, with the users. */
 };
 
 struct setting {
     const char *name;
     enum setting_type type;
     enum setting_change change;
-    const char *value;      /* the constant value; NULL if LIVE or if show() supplies it */
+    bool goes_by_pubsub;    /* A LIVE one then reaches all nodes, in order with their messages. */
+    const char *value;      /* the constant value, or NULL */
     const char *choices;    /* separated by ", " */
     enum tls_setting tls;   /* for TLS */
     enum evict_field field; /* for CLUSTER */
+    uint32_t number;        /* the constant value, if there is neither `value` nor show() */
     int64_t min;
     int64_t max;
     size_t offset;    /* for LIVE: offset of an 8-byte field in struct settings */

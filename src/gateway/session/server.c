@@ -40,8 +40,8 @@ void server_init(struct server *s,
     buf_init(&s->monitor_line, MONITOR_CALL_BYTES_MAX + KIB); /* with the time */
     server_acl_init(s);
     server_clients_init(s);
-    server_remote_init(s);
     s->started_us = env_now_us(env);
+    server_remote_init(s);
 }
 
 void server_answer_tls_change(struct server *s, uint64_t client_id, const struct error *error)

@@ -18,6 +18,7 @@
 #include "gateway/locker/locker.h"
 #include "gateway/router/router.h"
 #include "gateway/scripts/scripts.h"
+#include "gateway/settings/settings.h"
 #include "gateway/txn/txn.h"
 #include "messaging/wait/waits.h"
 #include "model/data/traffic.h"
@@ -86,6 +87,7 @@ struct server {
     struct server_options options;
     struct command_server facts;    /* the interface through which commands query the server */
     struct command_clients clients; /* the target of facts.clients */
+    struct remembered remembered;
     struct slowlog slowlog;
     struct latency latency;
     struct command_stats command_stats;

@@ -1,6 +1,6 @@
 settings_lib = static_library(
     'room_settings',
-    files('stored.c'),
+    files('remembered.c', 'stored.c'),
     include_directories: root_inc,
     dependencies: [routine_dep],
 )

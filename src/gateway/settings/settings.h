@@ -1,8 +1,13 @@
-/* This service brings the settings of CONFIG SET and of the nodes' options to all nodes. */
+/*
+ * This room brings settings to all nodes, by one rule: of a CONFIG SET and a start with an edited
+ * option the later wins, and any other start changes nothing.
+ */
 #ifndef GATEWAY_SETTINGS_SETTINGS_H
 #define GATEWAY_SETTINGS_SETTINGS_H
 
+#include "command/admin/settings_table.h"
 #include "gateway/routine/routine.h"
+#include "messaging/pubsub/record.h"
 #include "model/evict/settings.h"
 
 /* These are the node's options for the stored settings, on their way to the cluster (EVICT-5). */
@@ -47,5 +52,42 @@ void settings_set_options(struct gateway_settings *g,
 void settings_bring_options(struct gateway_settings *g);
 /* Takes settings that a group has, and tells the other nodes if they are news here. */
 void settings_adopt(struct gateway_settings *g, const struct evict_settings *settings);
+
+/* ---- remembered settings --------------------------------------------------------------------- */
+
+#define SHARED_VERSION_MAX (UINT64_C(1) << 62)
+#define SHARED_AGE_MS_MAX (UINT64_C(1) << 48)
+
+/* This is the latest CONFIG SET of one setting that this node has heard of. */
+struct shared_setting {
+    const struct setting *setting;
+    uint64_t version;    /* 0 if there has been none */
+    int64_t set_ms;      /* by this node's monotonic clock, so it may be negative */
+    uint64_t configured; /* the value with which the node that took the command had started */
+    struct buf text;
+    bool is_refused;    /* This node cannot have that value, and only passes it on. */
+    bool is_overridden; /* This node has started with an edited option, and tells nobody. */
+};
+
+/* The owner sets all but `shared`, gives the changes their versions, and sends them. */
+struct remembered {
+    struct env *env;
+    const struct command_admin *admin;
+    uint64_t started_us;
+    struct settings configured; /* as they were at the start */
+    struct shared_setting shared[sizeof(struct settings) / sizeof(int64_t)]; /* by field */
+};
+
+/* Returns NULL unless the setting is one that remembered_append sends. Accepts NULL. */
+struct shared_setting *remembered_find(struct remembered *m, const struct setting *s);
+/* Notes that a client of this node has changed such a setting. */
+void remembered_note(struct remembered *m, const struct setting *s, uint64_t version);
+void remembered_append(const struct remembered *m, struct buf *out);
+/* Takes one setting from another node. Returns its version if it is news, and else 0. */
+uint64_t remembered_take(struct remembered *m, struct decoder *d);
+/* Appends why this node has refused a setting of that version, if it has. */
+void remembered_append_refusal(const struct remembered *m, uint64_t version, struct buf *out);
+/* This implements pubsub_options.take_setting. */
+bool remembered_take_events(void *remembered, struct pubsub_record *r);
 
 #endif

@@ -60,14 +60,25 @@ void links_correct_counts(struct pubsub *p)
     }
 }
 
+static struct pubsub_record setting_record(const struct pubsub *p)
+{
+    struct pubsub_record r = p->setting;
+    r.type = *p->options.level >= LEVEL_SETTING_ORIGINS ? PUBSUB_SETTING_ORIGIN : PUBSUB_SETTING;
+    r.age_ms += (env_now_us(p->options.env) - p->setting_heard_us) / MS_US;
+    return r;
+}
+
 void links_take_setting(struct pubsub *p, const struct pubsub_record *r)
 {
     if (r->count > p->setting.count ||
         (r->count == p->setting.count && r->flags > p->setting.flags)) {
         p->setting = *r;
-        links_tell(p, r);
-        if (p->options.event_flags != NULL) {
-            *p->options.event_flags = r->flags;
+        p->setting_heard_us = env_now_us(p->options.env);
+        p->passes_setting_on = p->options.take_setting == NULL ||
+                               p->options.take_setting(p->options.owner, &p->setting);
+        if (p->passes_setting_on) {
+            struct pubsub_record told = setting_record(p);
+            links_tell(p, &told);
         }
     }
 }
@@ -134,8 +145,9 @@ static void greet(struct pubsub *p, uint32_t node)
         }
     }
     append_own(p, l, has_level, &records);
-    if (p->setting.count > 0) {
-        pubsub_record_append(&records, &p->setting);
+    if (p->passes_setting_on) {
+        struct pubsub_record setting = setting_record(p);
+        pubsub_record_append(&records, &setting);
     }
     l->untold = topic_after(p, NULL);
     append_untold(p, l, &records);
@@ -256,6 +268,7 @@ static void take_record(struct pubsub *p, uint32_t sender, const struct pubsub_r
         tallies_tell_news(p);
         return;
     case PUBSUB_SETTING:
+    case PUBSUB_SETTING_ORIGIN:
         links_take_setting(p, r);
         return;
     }

@@ -61,12 +61,12 @@ void pubsub_publish(struct pubsub *p, struct topic_name channel, struct bytes te
 
 /* The clock orders this after settings that this node has not heard of, such as before a restart.
  */
-void pubsub_share_event_flags(struct pubsub *p)
+void pubsub_share_event_flags(struct pubsub *p, uint32_t flags)
 {
     uint64_t now_ms = env_time_ms(p->options.env);
     struct pubsub_record setting = {
         .type = PUBSUB_SETTING,
-        .flags = (uint32_t)*p->options.event_flags,
+        .flags = flags,
         .count = now_ms > p->setting.count ? now_ms : p->setting.count + 1,
     };
     links_take_setting(p, &setting);

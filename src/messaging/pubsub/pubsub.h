@@ -61,7 +61,9 @@ struct pubsub_options {
     bool excuses_full_links; /* That time does not run while the links to a majority are full. */
     uint64_t hash_seed;
     struct capacity capacity;
-    uint64_t *event_flags; /* `notify-keyspace-events`, which other nodes may set; may be NULL */
+    /* Takes a newer setting, fills in a missing origin, and returns whether to pass it on. */
+    bool (*take_setting)(void *owner, struct pubsub_record *setting); /* may be NULL */
+    void *owner;
 };
 
 struct pubsub *pubsub_create(const struct pubsub_options *options);
@@ -150,8 +152,8 @@ bool pubsub_has_reached(const struct pubsub *p, uint64_t ticket);
 
 /* ---- keyspace notifications ------------------------------------------------------------------ */
 
-/* Tells the other nodes that a client of this one has set options.event_flags. */
-void pubsub_share_event_flags(struct pubsub *p);
+/* Tells the other nodes that a client of this one has set `notify-keyspace-events`. */
+void pubsub_share_event_flags(struct pubsub *p, uint32_t flags);
 /* These two concern this node's subscribers of topics for which topic_is_of_keys holds. */
 bool pubsub_has_key_subscribers(const struct pubsub *p);
 void pubsub_disconnect_key_subscribers(struct pubsub *p);

@@ -146,11 +146,13 @@ struct pubsub {
     uint64_t reserved_bytes;
     uint64_t key_count;           /* subscriptions that keyspace notifications may reach */
     struct pubsub_record setting; /* the latest known; its count is 0 if there is none */
-    struct list subscribers;      /* struct subscriptions that have not been dropped */
-    struct buf key;               /* scratch for a key of `topics` */
-    struct buf frame;             /* scratch for a push */
-    struct buf outbox;            /* records for all nodes that are not sent yet */
-    uint64_t position;            /* counts the messages and changes of interest of this process */
+    uint64_t setting_heard_us;
+    bool passes_setting_on;
+    struct list subscribers; /* struct subscriptions that have not been dropped */
+    struct buf key;          /* scratch for a key of `topics` */
+    struct buf frame;        /* scratch for a push */
+    struct buf outbox;       /* records for all nodes that are not sent yet */
+    uint64_t position;       /* counts the messages and changes of interest of this process */
     struct tally own;
     struct recent recent;
     struct list waiters;
@@ -285,7 +287,7 @@ void links_tell(struct pubsub *p, const struct pubsub_record *record);
 uint32_t links_told_count(struct pubsub *p, uint32_t count);
 /* Tells all interest anew once the level allows the true counts. */
 void links_correct_counts(struct pubsub *p);
-/* Adopts a setting and passes it on, unless a later one is known. */
+/* Hands a setting to the owner, unless a later one is known. */
 void links_take_setting(struct pubsub *p, const struct pubsub_record *setting);
 /* Sends the outbox, and the introductions and acknowledgements that are due. */
 void links_send(struct pubsub *p);

@@ -34,6 +34,11 @@ static bool has_nonce(const struct pubsub_record *r)
     return r->type == PUBSUB_NONCE_TALLY || r->type == PUBSUB_POLL;
 }
 
+static bool is_setting(const struct pubsub_record *r)
+{
+    return r->type == PUBSUB_SETTING || r->type == PUBSUB_SETTING_ORIGIN;
+}
+
 void pubsub_record_append(struct buf *out, const struct pubsub_record *r)
 {
     struct encoder e = encoder_append(out, HEADER_BYTES);
@@ -47,10 +52,13 @@ void pubsub_record_append(struct buf *out, const struct pubsub_record *r)
         return;
     }
     encode_u32(&e, r->node);
-    encode_u32(&e, r->type == PUBSUB_SETTING ? r->flags : r->start_number);
+    encode_u32(&e, is_setting(r) ? r->flags : r->start_number);
     buf_append_u64(out, r->count);
     if (has_nonce(r)) {
         buf_append_u64(out, r->nonce);
+    } else if (r->type == PUBSUB_SETTING_ORIGIN) {
+        buf_append_u32(out, r->configured);
+        buf_append_u64(out, r->age_ms);
     }
 }
 
@@ -70,11 +78,15 @@ bool pubsub_record_take(struct bytes *rest, struct pubsub_record *r)
         r->topic.name = decode_bytes(&d, first);
         r->count = second;
     } else {
-        decoder_require(&d, pubsub_record_is_tally(r) || r->type == PUBSUB_SETTING);
+        decoder_require(&d, pubsub_record_is_tally(r) || is_setting(r));
         r->node = first;
-        *(r->type == PUBSUB_SETTING ? &r->flags : &r->start_number) = second;
+        *(is_setting(r) ? &r->flags : &r->start_number) = second;
         r->count = decode_u64(&d);
         r->nonce = has_nonce(r) ? decode_u64(&d) : 0;
+        if (r->type == PUBSUB_SETTING_ORIGIN) {
+            r->configured = decode_u32(&d);
+            r->age_ms = decode_u64(&d);
+        }
     }
     if (d.has_failed || r->topic.kind >= TOPIC_KIND_COUNT ||
         r->topic.name.size > topic_name_bytes_max(r->topic.kind)) {

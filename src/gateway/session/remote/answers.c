@@ -126,7 +126,7 @@ static uint64_t answer(struct server *s, uint32_t node, struct decoder *d, struc
     case POLL_STATE:
         version = decode_u64(d);
         state_take(s->remote, node, d);
-        state_append_refusal(s->remote, version, out);
+        remembered_append_refusal(&s->remembered, version, out);
         return 0;
     case POLL_REDIRECT:
         return redirects_admit(s->remote, node, decode_u64(d));

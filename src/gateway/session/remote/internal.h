@@ -4,7 +4,6 @@
 
 #include "base/codec.h"
 #include "command/admin/client_id.h"
-#include "command/admin/settings.h"
 #include "gateway/session/internal.h"
 #include "replication/peer/channel.h"
 
@@ -32,17 +31,6 @@ enum poll_kind {
 #define POLL_IDS_MAX 256u
 /* Only nonsense, such as a filter that is repeated a thousand times, makes a longer command. */
 #define POLL_RUN_BYTES_MAX (64u * KIB)
-#define SHARED_SETTINGS (sizeof(struct settings) / sizeof(int64_t))
-
-/* This is the latest CONFIG SET of one setting that this node has heard of. */
-struct shared_setting {
-    const struct setting *setting;
-    uint64_t version;    /* 0 if there has been none */
-    int64_t set_ms;      /* by this node's monotonic clock, so it may be negative */
-    uint64_t configured; /* the value with which the node that took the command had started */
-    struct buf text;
-    bool is_refused; /* This node cannot have that value, and only passes it on. */
-};
 
 /* These are the pauses that one node's clients have ordered, merged. */
 struct shared_pause {
@@ -60,14 +48,12 @@ struct relayed_tls {
 
 struct remote {
     struct server *server;
-    struct channel channel;     /* A link has a gap while its node lacks this node's state. */
-    bool has_output;            /* Some link may have a gap, or records in its outbox. */
-    uint64_t version_last;      /* the highest that this node has given or seen */
-    int64_t clock_offset_ms;    /* from monotonic time to the furthest clock heard of */
-    uint64_t undated_from;      /* the first version given without the cluster's time, or 0 */
-    uint64_t raised_by;         /* the sum of what has been added to such versions */
-    struct settings configured; /* as they were at the start */
-    struct shared_setting settings[SHARED_SETTINGS]; /* in the order of the fields */
+    struct channel channel;  /* A link has a gap while its node lacks this node's state. */
+    bool has_output;         /* Some link may have a gap, or records in its outbox. */
+    uint64_t version_last;   /* the highest that this node has given or seen */
+    int64_t clock_offset_ms; /* from monotonic time to the furthest clock heard of */
+    uint64_t undated_from;   /* the first version given without the cluster's time, or 0 */
+    uint64_t raised_by;      /* the sum of what has been added to such versions */
     struct shared_pause pauses[LIMIT_NODES + 1];
     uint64_t unpause_version;
     struct relayed_tls tls;
@@ -152,8 +138,6 @@ uint64_t state_clock_ms(const struct remote *m);
 void state_take_clock(struct remote *m, struct decoder *d);
 void state_append(const struct remote *m, struct buf *out);
 void state_take(struct remote *m, uint32_t node, struct decoder *d);
-/* Appends why this node has refused a setting of that version, if it has. */
-void state_append_refusal(const struct remote *m, uint64_t version, struct buf *out);
 
 /* redirects.c */
 /* Notes that the node redirects to a client here. Returns false if there is no such client. */

@@ -199,7 +199,8 @@ void server_remote_init(struct server *s)
 {
     s->remote = mem_alloc_zero(sizeof *s->remote);
     s->remote->server = s;
-    s->remote->configured = *server_settings(s);
+    s->remembered = (struct remembered){s->env, s->facts.admin, .started_us = s->started_us};
+    s->remembered.configured = *server_settings(s);
     channel_init(&s->remote->channel, s->options.cluster.channels, &protocol);
     relay_serve(&s->clients);
 }
@@ -211,8 +212,8 @@ void server_remote_deinit(struct server *s)
         omap_deinit(&m->targets[node]);
         omap_deinit(&m->receivers[node]);
     }
-    for (size_t i = 0; i < COUNT_OF(m->settings); i++) {
-        buf_deinit(&m->settings[i].text);
+    for (size_t i = 0; i < COUNT_OF(s->remembered.shared); i++) {
+        buf_deinit(&s->remembered.shared[i].text);
     }
     channel_deinit(&m->channel);
     mem_free(m);

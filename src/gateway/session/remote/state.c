@@ -5,16 +5,10 @@
  * operator needs these commands most in an outage. Times travel as durations, since a node that has
  * just started does not know cluster time.
  */
-#include <inttypes.h>
-
-#include "command/admin/settings_table.h"
 #include "gateway/session/remote/internal.h"
 
 /* A version is a time in ms, raised above all that the node knows, and then the node's number. */
 #define VERSION_NODE_BITS 9u
-#define VERSION_MAX (UINT64_C(1) << 62)
-#define AGE_MS_MAX (UINT64_C(1) << 48)
-#define TEXT_BYTES_MAX 128u
 /* Without this margin, two nodes would drive each other's clocks on by rounding. */
 #define ROUNDING_MS 5u
 
@@ -74,8 +68,8 @@ static void raise_undated(struct remote *m, uint64_t step)
         raise_if_undated(m, &pause->version, step);
     }
     raise_if_undated(m, &m->unpause_version, step);
-    for (size_t i = 0; i < COUNT_OF(m->settings); i++) {
-        raise_if_undated(m, &m->settings[i].version, step);
+    for (size_t i = 0; i < COUNT_OF(m->server->remembered.shared); i++) {
+        raise_if_undated(m, &m->server->remembered.shared[i].version, step);
     }
     m->undated_from += step;
     m->raised_by += step;
@@ -85,7 +79,7 @@ void state_take_clock(struct remote *m, struct decoder *d)
 {
     uint64_t own_ms = state_clock_ms(m);
     uint64_t heard_ms = decode_u64(d);
-    decoder_require(d, heard_ms <= AGE_MS_MAX);
+    decoder_require(d, heard_ms <= SHARED_AGE_MS_MAX);
     if (!d->has_failed && heard_ms > own_ms + ROUNDING_MS) {
         m->clock_offset_ms = (int64_t)heard_ms - (int64_t)(now_us(m) / MS_US);
         if (m->undated_from != 0) {
@@ -100,25 +94,8 @@ void state_take_clock(struct remote *m, struct decoder *d)
 static uint64_t decode_version(struct decoder *d)
 {
     uint64_t version = decode_u64(d);
-    decoder_require(d, version < VERSION_MAX);
+    decoder_require(d, version < SHARED_VERSION_MAX);
     return version;
-}
-
-/* ---- settings -------------------------------------------------------------------------------- */
-
-/* The flags of keyspace events go by pub/sub, in order with its messages and also to older builds.
- */
-static struct shared_setting *shared_of(struct remote *m, const struct setting *s)
-{
-    bool is_shared = s != NULL && s->change == SETTING_LIVE && s->type != SETTING_EVENTS;
-    return is_shared ? &m->settings[s->offset / sizeof(int64_t)] : NULL;
-}
-
-static uint64_t configured(const struct remote *m, const struct setting *s)
-{
-    uint64_t value = 0;
-    memcpy(&value, (const uint8_t *)&m->configured + s->offset, sizeof value);
-    return value;
 }
 
 uint64_t state_share_settings(struct remote *m, const struct bytes *args, size_t arg_count)
@@ -126,95 +103,14 @@ uint64_t state_share_settings(struct remote *m, const struct bytes *args, size_t
     uint64_t version = 0;
     for (size_t i = 2; i < arg_count; i += 2) {
         const struct setting *s = setting_find(args[i]);
-        struct shared_setting *shared = shared_of(m, s);
-        if (shared == NULL) {
-            continue;
+        if (remembered_find(&m->server->remembered, s) != NULL) {
+            if (version == 0) {
+                version = next_version(m);
+            }
+            remembered_note(&m->server->remembered, s, version);
         }
-        if (version == 0) {
-            version = next_version(m);
-        }
-        buf_deinit(&shared->text);
-        *shared = (struct shared_setting){
-            .setting = s,
-            .version = version,
-            .set_ms = (int64_t)(now_us(m) / MS_US),
-            .configured = configured(m, s),
-            .text = buf_empty(TEXT_BYTES_MAX),
-        };
-        setting_show(s, m->server->facts.admin, &shared->text);
     }
     return version;
-}
-
-/* Without the exception, no rolling restart could ever bring an edited file into force. */
-static void apply_setting(struct remote *m, struct shared_setting *shared)
-{
-    const struct server *server = m->server;
-    const struct setting *s = shared->setting;
-    char problem[SETTING_PROBLEM_BYTES];
-    int64_t value = 0;
-    if (shared->set_ms < (int64_t)(server->started_us / MS_US) &&
-        shared->configured != configured(m, s)) {
-        env_log(server->env,
-                ENV_LEVEL_INFO,
-                "this node's own %s holds, not an earlier CONFIG SET",
-                s->name);
-    } else if (setting_accepts(s, server->facts.admin, buf_bytes(&shared->text), &value, problem)) {
-        setting_apply(s, server->facts.admin, value);
-        audit_note(server->env, AUDIT_EVENT_SETTING, s->name, "%" PRId64, value);
-        env_log(server->env,
-                ENV_LEVEL_INFO,
-                "setting from another node %s=%" PRId64,
-                s->name,
-                value);
-    } else {
-        shared->is_refused = true;
-        env_log(server->env,
-                ENV_LEVEL_WARNING,
-                "this node cannot follow a CONFIG SET of %s: %s",
-                s->name,
-                problem);
-    }
-}
-
-/* A name that only a newer build knows is skipped. */
-static void take_setting(struct remote *m, struct decoder *d)
-{
-    struct shared_setting heard = {.setting = setting_find(decode_sized(d)),
-                                   .text = buf_empty(TEXT_BYTES_MAX)};
-    struct bytes text = decode_sized(d);
-    heard.version = decode_version(d);
-    heard.configured = decode_u64(d);
-    uint64_t age_ms = decode_u64(d);
-    decoder_require(d, text.size <= TEXT_BYTES_MAX && age_ms <= AGE_MS_MAX);
-    struct shared_setting *shared = shared_of(m, heard.setting);
-    if (d->has_failed || shared == NULL || text.size == 0 || heard.version <= shared->version) {
-        return;
-    }
-    heard.set_ms = (int64_t)(now_us(m) / MS_US) - (int64_t)age_ms;
-    buf_append_bytes(&heard.text, text);
-    buf_deinit(&shared->text);
-    *shared = heard;
-    apply_setting(m, shared);
-    note_change(m, heard.version);
-}
-
-void state_append_refusal(const struct remote *m, uint64_t version, struct buf *out)
-{
-    for (size_t i = 0; i < COUNT_OF(m->settings); i++) {
-        const struct shared_setting *s = &m->settings[i];
-        char problem[SETTING_PROBLEM_BYTES] = "";
-        int64_t value = 0;
-        if (s->is_refused && s->version == version) {
-            (void)setting_accepts(s->setting,
-                                  m->server->facts.admin,
-                                  buf_bytes(&s->text),
-                                  &value,
-                                  problem);
-            buf_printf(out, "%s: %s", s->setting->name, problem);
-            return;
-        }
-    }
 }
 
 /* ---- pauses ---------------------------------------------------------------------------------- */
@@ -299,18 +195,7 @@ void state_append(const struct remote *m, struct buf *out)
         }
     }
     buf_append_u8(out, false);
-    for (size_t i = 0; i < COUNT_OF(m->settings); i++) {
-        const struct shared_setting *s = &m->settings[i];
-        if (s->version > 0) {
-            buf_append_u8(out, true);
-            buf_append_sized(out, bytes_of_text(s->setting->name));
-            buf_append_sized(out, buf_bytes(&s->text));
-            buf_append_u64(out, s->version);
-            buf_append_u64(out, s->configured);
-            buf_append_u64(out, (uint64_t)((int64_t)(now_us(m) / MS_US) - s->set_ms));
-        }
-    }
-    buf_append_u8(out, false);
+    remembered_append(&m->server->remembered, out);
 }
 
 void state_take(struct remote *m, uint32_t node, struct decoder *d)
@@ -326,6 +211,9 @@ void state_take(struct remote *m, uint32_t node, struct decoder *d)
         take_pause(m, d);
     }
     while (decode_bool(d)) {
-        take_setting(m, d);
+        uint64_t version = remembered_take(&m->server->remembered, d);
+        if (version > 0) {
+            note_change(m, version);
+        }
     }
 }

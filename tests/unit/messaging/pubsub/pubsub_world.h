@@ -104,6 +104,12 @@ static inline void on_send(void *owner,
     buf_append_bytes(&e->sent, body);
 }
 
+static bool take_setting(void *event_flags, struct pubsub_record *setting)
+{
+    *(uint64_t *)event_flags = setting->flags;
+    return true;
+}
+
 static inline void start_node(struct world *w, uint32_t node)
 {
     static const struct pubsub_events events = {
@@ -123,7 +129,8 @@ static inline void start_node(struct world *w, uint32_t node)
         .nonce = ++w->starts,
         .level = &w->level,
         .timeout_ms = TIMEOUT_MS,
-        .event_flags = &m->event_flags,
+        .take_setting = take_setting,
+        .owner = &m->event_flags,
         .channels = &m->channels,
     });
     for (uint32_t other = 1; other <= w->count; other++) {

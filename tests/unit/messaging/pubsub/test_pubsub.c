@@ -201,8 +201,7 @@ TEST(the_latest_event_flags_reach_every_node)
     struct world *w = world_start(3);
     cut(w, 1, 3);
     for (uint64_t flags = 2; flags >= 1; flags--) {
-        w->members[1].event_flags = flags;
-        pubsub_share_event_flags(w->members[1].pubsub);
+        pubsub_share_event_flags(w->members[1].pubsub, (uint32_t)flags);
         rest(w);
         CHECK_EQ(w->members[3].event_flags, flags);
     }

@@ -1,0 +1,136 @@
+/* These settings live only in the memory of the nodes, so they can change in an outage (CONN-4). */
+#include <inttypes.h>
+
+#include "gateway/settings/settings.h"
+#include "security/audit/log.h"
+
+#define TEXT_BYTES_MAX 128u
+
+static int64_t now_ms(const struct remembered *m)
+{
+    return (int64_t)(env_now_us(m->env) / MS_US);
+}
+
+static uint64_t configured(const struct remembered *m, const struct setting *s)
+{
+    uint64_t value = 0;
+    memcpy(&value, (const uint8_t *)&m->configured + s->offset, sizeof value);
+    return value;
+}
+
+/* An option counts as edited if it differs from that of the node which took the CONFIG SET. */
+static bool is_overridden(const struct remembered *m, const struct shared_setting *change)
+{
+    const struct setting *s = change->setting;
+    if (change->set_ms >= (int64_t)(m->started_us / MS_US) ||
+        change->configured == configured(m, s)) {
+        return false;
+    }
+    env_log(m->env, ENV_LEVEL_INFO, "this node's own %s holds, not an earlier CONFIG SET", s->name);
+    return true;
+}
+
+struct shared_setting *remembered_find(struct remembered *m, const struct setting *s)
+{
+    bool is_shared = s != NULL && s->change == SETTING_LIVE && !s->goes_by_pubsub;
+    return is_shared ? &m->shared[s->offset / sizeof(int64_t)] : NULL;
+}
+
+void remembered_note(struct remembered *m, const struct setting *s, uint64_t version)
+{
+    struct shared_setting *shared = remembered_find(m, s);
+    buf_deinit(&shared->text);
+    *shared = (struct shared_setting){s, version, now_ms(m), .configured = configured(m, s)};
+    buf_init(&shared->text, TEXT_BYTES_MAX);
+    setting_show(s, m->admin, &shared->text);
+}
+
+void remembered_append(const struct remembered *m, struct buf *out)
+{
+    for (size_t i = 0; i < COUNT_OF(m->shared); i++) {
+        const struct shared_setting *s = &m->shared[i];
+        if (s->version > 0 && !s->is_overridden) {
+            buf_append_u8(out, true);
+            buf_append_sized(out, bytes_of_text(s->setting->name));
+            buf_append_sized(out, buf_bytes(&s->text));
+            buf_append_u64(out, s->version);
+            buf_append_u64(out, s->configured);
+            buf_append_u64(out, (uint64_t)(now_ms(m) - s->set_ms));
+        }
+    }
+    buf_append_u8(out, false);
+}
+
+static void apply(const struct remembered *m, struct shared_setting *shared)
+{
+    const struct setting *s = shared->setting;
+    char problem[SETTING_PROBLEM_BYTES];
+    int64_t value = 0;
+    if (is_overridden(m, shared)) {
+        shared->is_overridden = true;
+    } else if (setting_accepts(s, m->admin, buf_bytes(&shared->text), &value, problem)) {
+        setting_apply(s, m->admin, value);
+        audit_note(m->env, AUDIT_EVENT_SETTING, s->name, "%" PRId64, value);
+        env_log(m->env, ENV_LEVEL_INFO, "setting from another node %s=%" PRId64, s->name, value);
+    } else {
+        shared->is_refused = true;
+        env_log(m->env,
+                ENV_LEVEL_WARNING,
+                "this node cannot follow a CONFIG SET of %s: %s",
+                s->name,
+                problem);
+    }
+}
+
+/* A name that only a newer build knows is skipped. */
+uint64_t remembered_take(struct remembered *m, struct decoder *d)
+{
+    struct shared_setting heard = {.setting = setting_find(decode_sized(d)),
+                                   .text = buf_empty(TEXT_BYTES_MAX)};
+    struct bytes text = decode_sized(d);
+    heard.version = decode_u64(d);
+    heard.configured = decode_u64(d);
+    uint64_t age_ms = decode_u64(d);
+    decoder_require(d, heard.version < SHARED_VERSION_MAX);
+    decoder_require(d, text.size <= TEXT_BYTES_MAX && age_ms <= SHARED_AGE_MS_MAX);
+    struct shared_setting *shared = remembered_find(m, heard.setting);
+    if (d->has_failed || shared == NULL || text.size == 0 || heard.version <= shared->version) {
+        return 0;
+    }
+    heard.set_ms = now_ms(m) - (int64_t)age_ms;
+    buf_append_bytes(&heard.text, text);
+    buf_deinit(&shared->text);
+    *shared = heard;
+    apply(m, shared);
+    return heard.version;
+}
+
+void remembered_append_refusal(const struct remembered *m, uint64_t version, struct buf *out)
+{
+    for (const struct shared_setting *s = m->shared; s < m->shared + COUNT_OF(m->shared); s++) {
+        char problem[SETTING_PROBLEM_BYTES] = "";
+        int64_t value = 0;
+        if (s->is_refused && s->version == version) {
+            (void)setting_accepts(s->setting, m->admin, buf_bytes(&s->text), &value, problem);
+            buf_printf(out, "%s: %s", s->setting->name, problem);
+            return;
+        }
+    }
+}
+
+/* A record without an origin counts as a CONFIG SET on this node, so an upgrade undoes none. */
+bool remembered_take_events(void *remembered, struct pubsub_record *r)
+{
+    const struct remembered *m = remembered;
+    const struct setting *s = setting_find(bytes_of_text("notify-keyspace-events"));
+    if (r->type != PUBSUB_SETTING_ORIGIN) {
+        r->configured = (uint32_t)configured(m, s);
+    }
+    struct shared_setting change = {s, .configured = r->configured};
+    change.set_ms = now_ms(m) - (int64_t)MIN(r->age_ms, SHARED_AGE_MS_MAX);
+    if (is_overridden(m, &change)) {
+        return false;
+    }
+    setting_apply(s, m->admin, r->flags);
+    return true;
+}
