@@ -237,12 +237,13 @@ static bool find_settings(struct command_call *call, struct pair *pairs, size_t 
 static bool read_values(struct command_call *call, struct pair *pairs, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        char problem[SETTING_PROBLEM_BYTES];
+        struct setting_value value = {0};
         const struct setting *s = pairs[i].setting;
         struct bytes text = call->args[3 + 2 * i];
-        if (!setting_accepts(s, admin_of(call), text, &pairs[i].value, problem)) {
-            return set_fail(call, bytes_of_text(s->name), problem);
+        if (!setting_accepts(s, admin_of(call), text, &value)) {
+            return set_fail(call, bytes_of_text(s->name), value.problem);
         }
+        pairs[i].value = value.number;
     }
     return true;
 }
@@ -317,12 +318,11 @@ struct evict_change config_limit_change(const struct command *command,
     struct evict_change change = {0};
     bool is_set = command->role == ROLE_CONFIGURES && has_pairs(arg_count);
     for (size_t i = 2; is_set && i < arg_count; i += 2) {
-        char problem[SETTING_PROBLEM_BYTES];
         const struct setting *s = setting_find(args[i]);
-        int64_t value = 0;
+        struct setting_value value = {0};
         if (s != NULL && s->change == SETTING_CLUSTER &&
-            setting_accepts(s, NULL, args[i + 1], &value, problem)) {
-            evict_change_set(&change, s->field, (uint64_t)value);
+            setting_accepts(s, NULL, args[i + 1], &value)) {
+            evict_change_set(&change, s->field, (uint64_t)value.number);
         }
     }
     return change;

@@ -1,6 +1,7 @@
 #include "command/admin/settings_table.h"
 
 #include <inttypes.h>
+#include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
 
@@ -22,17 +23,82 @@
 /* These are the classes of key misses, and those that Redis 8 has added. */
 #define EVENTS_OF_REDIS_ONLY "mocaSTIV"
 
-static void show_hosts(const struct command_admin *admin, struct buf *out);
-static void show_port(const struct command_admin *admin, struct buf *out);
-static void show_tls_port(const struct command_admin *admin, struct buf *out);
-static void show_dir(const struct command_admin *admin, struct buf *out);
-static void show_output_limit(const struct command_admin *admin, struct buf *out);
-static void show_copies(const struct command_admin *admin, struct buf *out);
-static void show_password(const struct command_admin *admin, struct buf *out);
-static void show_log_level(const struct command_admin *admin, struct buf *out);
-static void show_io_threads(const struct command_admin *admin, struct buf *out);
-static void show_order(const struct command_admin *admin, struct buf *out);
-static void show_max_buffer(const struct command_admin *admin, struct buf *out);
+/* ---- computed values ------------------------------------------------------------------------- */
+
+/* Redis has a single port, so this lists only the hosts that share the first address's port. */
+void setting_append_hosts(const char *const *addresses, struct buf *out)
+{
+    for (size_t i = 0; addresses[i] != NULL; i++) {
+        struct bytes address = bytes_of_text(addresses[i]);
+        if (address_port(address) == address_port(bytes_of_text(addresses[0]))) {
+            buf_append_text(out, i > 0 ? " " : "");
+            buf_append_bytes(out, address_host(address));
+        }
+    }
+}
+
+void setting_append_port(const char *address, struct buf *out)
+{
+    buf_printf(out, "%d", address != NULL ? address_port(bytes_of_text(address)) : 0);
+}
+
+static void show_hosts(const struct command_admin *admin, struct buf *out)
+{
+    setting_append_hosts(listen_either(admin->listen, LISTEN_PLAIN), out);
+}
+
+static void show_port(const struct command_admin *admin, struct buf *out)
+{
+    setting_append_port(admin->listen->at[LISTEN_PLAIN][0], out);
+}
+
+static void show_tls_port(const struct command_admin *admin, struct buf *out)
+{
+    setting_append_port(admin->listen->at[LISTEN_TLS][0], out);
+}
+
+static void show_dir(const struct command_admin *admin, struct buf *out)
+{
+    buf_append_text(out, admin->data_dir);
+}
+
+static void show_output_limit(const struct command_admin *admin, struct buf *out)
+{
+    buf_printf(out, "normal %u 0 0 slave 0 0 0 pubsub ", LIMIT_OUTPUT_BYTES);
+    buf_printf(out, "%" PRIu64 " 0 0", admin->settings->subscriber_bytes);
+}
+
+static void show_password(const struct command_admin *admin, struct buf *out)
+{
+    buf_append_text(out, acl_shown_password(admin->acl));
+}
+
+static void show_copies(const struct command_admin *admin, struct buf *out)
+{
+    buf_printf(out, "%" PRIu32, admin->copies != NULL ? admin->copies(admin->owner) : 0);
+}
+
+static void show_log_level(const struct command_admin *admin, struct buf *out)
+{
+    buf_append_text(out, admin->log_level != NULL ? admin->log_level : "notice");
+}
+
+static void show_io_threads(const struct command_admin *admin, struct buf *out)
+{
+    buf_printf(out, "%" PRIu32, admin->settings->io_threads + 1);
+}
+
+static void show_max_buffer(const struct command_admin *admin, struct buf *out)
+{
+    buf_printf(out, "%" PRIu32, admin->settings->zookeeper_max_buffer);
+}
+
+static void show_order(const struct command_admin *admin, struct buf *out)
+{
+    buf_append_text(out, client_order_name((enum client_order)admin->settings->client_order));
+}
+
+/* ---- the table ------------------------------------------------------------------------------- */
 
 #define HINT_ADDRESS "addresses are given at the start, see --listen"
 #define HINT_LIMIT "limits are part of the program"
@@ -228,81 +294,6 @@ const struct setting setting_table[] = {
 };
 /* clang-format on */
 
-/* ---- computed values ------------------------------------------------------------------------- */
-
-/* Redis has a single port, so this lists only the hosts that share the first address's port. */
-void setting_append_hosts(const char *const *addresses, struct buf *out)
-{
-    for (size_t i = 0; addresses[i] != NULL; i++) {
-        struct bytes address = bytes_of_text(addresses[i]);
-        if (address_port(address) == address_port(bytes_of_text(addresses[0]))) {
-            buf_append_text(out, i > 0 ? " " : "");
-            buf_append_bytes(out, address_host(address));
-        }
-    }
-}
-
-void setting_append_port(const char *address, struct buf *out)
-{
-    buf_printf(out, "%d", address != NULL ? address_port(bytes_of_text(address)) : 0);
-}
-
-static void show_hosts(const struct command_admin *admin, struct buf *out)
-{
-    setting_append_hosts(listen_either(admin->listen, LISTEN_PLAIN), out);
-}
-
-static void show_port(const struct command_admin *admin, struct buf *out)
-{
-    setting_append_port(admin->listen->at[LISTEN_PLAIN][0], out);
-}
-
-static void show_tls_port(const struct command_admin *admin, struct buf *out)
-{
-    setting_append_port(admin->listen->at[LISTEN_TLS][0], out);
-}
-
-static void show_dir(const struct command_admin *admin, struct buf *out)
-{
-    buf_append_text(out, admin->data_dir);
-}
-
-static void show_output_limit(const struct command_admin *admin, struct buf *out)
-{
-    buf_printf(out, "normal %u 0 0 slave 0 0 0 pubsub ", LIMIT_OUTPUT_BYTES);
-    buf_printf(out, "%" PRIu64 " 0 0", admin->settings->subscriber_bytes);
-}
-
-static void show_password(const struct command_admin *admin, struct buf *out)
-{
-    buf_append_text(out, acl_shown_password(admin->acl));
-}
-
-static void show_copies(const struct command_admin *admin, struct buf *out)
-{
-    buf_printf(out, "%" PRIu32, admin->copies != NULL ? admin->copies(admin->owner) : 0);
-}
-
-static void show_log_level(const struct command_admin *admin, struct buf *out)
-{
-    buf_append_text(out, admin->log_level != NULL ? admin->log_level : "notice");
-}
-
-static void show_io_threads(const struct command_admin *admin, struct buf *out)
-{
-    buf_printf(out, "%" PRIu32, admin->settings->io_threads + 1);
-}
-
-static void show_max_buffer(const struct command_admin *admin, struct buf *out)
-{
-    buf_printf(out, "%" PRIu32, admin->settings->zookeeper_max_buffer);
-}
-
-static void show_order(const struct command_admin *admin, struct buf *out)
-{
-    buf_append_text(out, client_order_name((enum client_order)admin->settings->client_order));
-}
-
 /* ---- showing --------------------------------------------------------------------------------- */
 
 const struct setting *setting_find(struct bytes name)
@@ -362,23 +353,24 @@ void setting_show(const struct setting *s, const struct command_admin *admin, st
 
 /* ---- reading values -------------------------------------------------------------------------- */
 
-static bool fail(char problem[SETTING_PROBLEM_BYTES], const char *text)
+__attribute__((format(printf, 2, 3))) static bool fail(struct setting_value *out,
+                                                       const char *format,
+                                                       ...)
 {
-    (void)snprintf(problem, SETTING_PROBLEM_BYTES, "%s", text);
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(out->problem, sizeof out->problem, format, args);
+    va_end(args);
     return false;
 }
 
-static bool is_in_range(const struct setting *s, int64_t value, char problem[SETTING_PROBLEM_BYTES])
+static bool is_in_range(const struct setting *s, struct setting_value *out)
 {
-    if (value >= s->min && value <= s->max) {
-        return true;
-    }
-    (void)snprintf(problem,
-                   SETTING_PROBLEM_BYTES,
-                   "argument must be between %" PRId64 " and %" PRId64 " inclusive",
-                   s->min,
-                   s->max);
-    return false;
+    return (out->number >= s->min && out->number <= s->max) ||
+           fail(out,
+                "argument must be between %" PRId64 " and %" PRId64 " inclusive",
+                s->min,
+                s->max);
 }
 
 /* Returns the index of text in a list such as "a, b, c", or -1. */
@@ -414,10 +406,7 @@ static bool parse_memory(struct bytes text, int64_t *out_value)
     return is_good;
 }
 
-static bool parse_time(const struct setting *s,
-                       struct bytes text,
-                       int64_t *out_value,
-                       char problem[SETTING_PROBLEM_BYTES])
+static bool parse_time(const struct setting *s, struct bytes text, struct setting_value *out)
 {
     char copy[NUMBER_BYTES] = "";
     uint64_t ms = 0;
@@ -426,65 +415,50 @@ static bool parse_time(const struct setting *s,
     }
     if (strlen(copy) != text.size || !amount_parse(copy, AMOUNT_SECONDS, &ms) ||
         ms > (uint64_t)s->max) {
-        (void)snprintf(problem,
-                       SETTING_PROBLEM_BYTES,
-                       "argument must be a time such as 90s or 1h, of at most %" PRId64 " seconds",
-                       s->max / 1000);
-        return false;
+        return fail(out,
+                    "argument must be a time such as 90s or 1h, of at most %" PRId64 " seconds",
+                    s->max / 1000);
     }
-    *out_value = (int64_t)ms;
+    out->number = (int64_t)ms;
     return true;
 }
 
-static bool parse_choice(const struct setting *s,
-                         struct bytes text,
-                         int64_t *out_value,
-                         char problem[SETTING_PROBLEM_BYTES])
+static bool parse_choice(const struct setting *s, struct bytes text, struct setting_value *out)
 {
-    *out_value = choice_of(s->choices, text);
-    if (*out_value < 0) {
-        (void)snprintf(problem,
-                       SETTING_PROBLEM_BYTES,
-                       "argument(s) must be one of the following: %s",
-                       s->choices);
-    }
-    return *out_value >= 0;
+    out->number = choice_of(s->choices, text);
+    return out->number >= 0 ||
+           fail(out, "argument(s) must be one of the following: %s", s->choices);
 }
 
 /* The choices only make the error, in Redis' order. */
-static bool parse_policy(const struct setting *s,
-                         struct bytes text,
-                         int64_t *out_value,
-                         char problem[SETTING_PROBLEM_BYTES])
+static bool parse_policy(const struct setting *s, struct bytes text, struct setting_value *out)
 {
     enum evict_policy policy = EVICT_NOEVICTION;
-    bool is_good = parse_choice(s, text, out_value, problem) && evict_policy_parse(text, &policy);
-    *out_value = policy;
+    bool is_good = parse_choice(s, text, out) && evict_policy_parse(text, &policy);
+    out->number = policy;
     return is_good;
 }
 
-static bool parse_databases(struct bytes text,
-                            int64_t *out_value,
-                            char problem[SETTING_PROBLEM_BYTES])
+static bool parse_databases(struct bytes text, struct setting_value *out)
 {
     uint16_t mask = 0;
     bool is_good = text.size <= VALUE_BYTES && database_list_parse(text, &mask);
-    *out_value = mask;
-    return is_good || fail(problem, "argument " DATABASE_LIST_HINT);
+    out->number = mask;
+    return is_good || fail(out, "argument " DATABASE_LIST_HINT);
 }
 
-static bool parse_events(struct bytes text, int64_t *out_value, char problem[SETTING_PROBLEM_BYTES])
+static bool parse_events(struct bytes text, struct setting_value *out)
 {
     unsigned flags = 0;
     if (!event_flags_parse(text, &flags)) {
-        return fail(problem, "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.");
+        return fail(out, "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.");
     }
-    *out_value = flags;
+    out->number = flags;
     return true;
 }
 
 /* Takes a class with its three limits from the text. Only pubsub changes the value. */
-static bool parse_class(struct bytes *text, int64_t *value, char problem[SETTING_PROBLEM_BYTES])
+static bool parse_class(struct bytes *text, struct setting_value *out)
 {
     enum {
         NORMAL,
@@ -496,80 +470,78 @@ static bool parse_class(struct bytes *text, int64_t *value, char problem[SETTING
     int64_t seconds = 0;
     for (size_t i = 0; i < COUNT_OF(words); i++) {
         if (!words_next(text, &words[i])) {
-            return fail(problem, "Wrong number of arguments in buffer limit configuration.");
+            return fail(out, "Wrong number of arguments in buffer limit configuration.");
         }
     }
     int64_t kind = choice_of("normal, pubsub, slave, replica", words[0]);
     if (kind < 0) {
-        return fail(problem, "Invalid client class specified in buffer limit configuration.");
+        return fail(out, "Invalid client class specified in buffer limit configuration.");
     }
     if (!parse_memory(words[1], &hard) || !parse_memory(words[2], &soft) ||
         !bytes_to_i64(words[3], &seconds) || seconds < 0) {
-        return fail(problem,
+        return fail(out,
                     "Error in hard, soft or soft_seconds setting in buffer limit configuration.");
     }
     int64_t most = (int64_t)LIMIT_OUTPUT_BYTES;
     bool is_possible =
         kind == PUBSUB ? hard > 0 && hard <= most : hard == (kind == NORMAL ? most : 0);
     if (!is_possible || soft != 0 || seconds != 0) {
-        return fail(problem, "only the hard limit of pubsub can change, from 1 to that of normal");
+        return fail(out, "only the hard limit of pubsub can change, from 1 to that of normal");
     }
-    *value = kind == PUBSUB ? hard : *value;
+    if (kind == PUBSUB) {
+        out->number = hard;
+    }
     return true;
 }
 
-static bool parse_output(struct bytes text, int64_t *value, char problem[SETTING_PROBLEM_BYTES])
+static bool parse_output(struct bytes text, struct setting_value *out)
 {
-    bool is_good = text.size <= VALUE_BYTES || fail(problem, "argument is too long");
+    bool is_good = text.size <= VALUE_BYTES || fail(out, "argument is too long");
     while (is_good && text.size > 0) {
-        is_good = parse_class(&text, value, problem);
+        is_good = parse_class(&text, out);
     }
     return is_good;
 }
 
-/* Parses text according to the setting's type. For SETTING_TEXT, *out_value is meaningless. */
-static bool parse(const struct setting *s,
-                  struct bytes text,
-                  int64_t *out_value,
-                  char problem[SETTING_PROBLEM_BYTES])
+/* Parses text according to the setting's type. For SETTING_TEXT, out->number is meaningless. */
+static bool parse(const struct setting *s, struct bytes text, struct setting_value *out)
 {
     switch (s->type) {
     case SETTING_TEXT:
-        *out_value = 0;
+        out->number = 0;
         return true;
     case SETTING_NUMBER:
-        return bytes_to_i64(text, out_value)
-                   ? is_in_range(s, *out_value, problem)
-                   : fail(problem, "argument couldn't be parsed into an integer");
+        return bytes_to_i64(text, &out->number)
+                   ? is_in_range(s, out)
+                   : fail(out, "argument couldn't be parsed into an integer");
     case SETTING_MEMORY:
-        return parse_memory(text, out_value) ? is_in_range(s, *out_value, problem)
-                                             : fail(problem, "argument must be a memory value");
+        return parse_memory(text, &out->number) ? is_in_range(s, out)
+                                                : fail(out, "argument must be a memory value");
     case SETTING_TIME:
-        return parse_time(s, text, out_value, problem);
+        return parse_time(s, text, out);
     case SETTING_YES_NO:
-        *out_value = bytes_equal_nocase(text, "yes") ? 1 : 0;
-        return *out_value != 0 || bytes_equal_nocase(text, "no")
+        out->number = bytes_equal_nocase(text, "yes") ? 1 : 0;
+        return out->number != 0 || bytes_equal_nocase(text, "no")
                    ? true
-                   : fail(problem, "argument must be 'yes' or 'no'");
+                   : fail(out, "argument must be 'yes' or 'no'");
     case SETTING_CHOICE:
-        return parse_choice(s, text, out_value, problem);
+        return parse_choice(s, text, out);
     case SETTING_POLICY:
-        return parse_policy(s, text, out_value, problem);
+        return parse_policy(s, text, out);
     case SETTING_DATABASES:
-        return parse_databases(text, out_value, problem);
+        return parse_databases(text, out);
     case SETTING_EVENTS:
-        return parse_events(text, out_value, problem);
+        return parse_events(text, out);
     case SETTING_OUTPUT:
-        return parse_output(text, out_value, problem);
+        return parse_output(text, out);
     }
     unreachable("every type of setting is parsed");
 }
 
 bool setting_recognizes(const struct setting *s, struct bytes text)
 {
-    char problem[SETTING_PROBLEM_BYTES];
-    int64_t value = 0;
-    return s->type != SETTING_TEXT && parse(s, text, &value, problem);
+    struct setting_value value = {0};
+    return s->type != SETTING_TEXT && parse(s, text, &value);
 }
 
 /* ---- changing -------------------------------------------------------------------------------- */
@@ -579,54 +551,48 @@ static bool is_its_value(const struct setting *s,
                          struct bytes text,
                          int64_t value)
 {
-    char problem[SETTING_PROBLEM_BYTES];
-    int64_t own = 0;
+    struct setting_value own = {0};
     struct buf shown = buf_empty(VALUE_BYTES);
     setting_show(s, admin, &shown);
     bool is_same = s->type == SETTING_TEXT
                        ? bytes_equal(buf_bytes(&shown), text)
-                       : parse(s, buf_bytes(&shown), &own, problem) && own == value;
+                       : parse(s, buf_bytes(&shown), &own) && own.number == value;
     buf_deinit(&shown);
     return is_same;
 }
 
 /* The text is that of Redis. */
-static bool has_files_for(const struct command_admin *admin,
-                          int64_t clients,
-                          char problem[SETTING_PROBLEM_BYTES])
+static bool has_files_for(const struct command_admin *admin, struct setting_value *out)
 {
     uint32_t most = admin->clients_max != NULL ? admin->clients_max(admin->owner) : UINT32_MAX;
-    (void)snprintf(problem,
-                   SETTING_PROBLEM_BYTES,
-                   "The operating system is not able to handle the specified number of clients, "
-                   "try with %" PRIu32,
-                   most);
-    return clients <= most;
+    return out->number <= most ||
+           fail(out,
+                "The operating system is not able to handle the specified number of clients, "
+                "try with %" PRIu32,
+                most);
 }
 
 bool setting_accepts(const struct setting *s,
                      const struct command_admin *admin,
                      struct bytes text,
-                     int64_t *out_value,
-                     char problem[SETTING_PROBLEM_BYTES])
+                     struct setting_value *out)
 {
     if (s->change == SETTING_CLUSTER) {
-        return parse(s, text, out_value, problem);
+        return parse(s, text, out);
     }
     ensure(s->change == SETTING_FIXED || s->change == SETTING_PASSWORD ||
            s->change == SETTING_LIVE);
     /* A text may name only a part of its setting, and the rest then stays as it is. */
-    *out_value = s->change == SETTING_LIVE ? live_value(s, admin) : 0;
-    if (!parse(s, text, out_value, problem)) {
+    out->number = s->change == SETTING_LIVE ? live_value(s, admin) : 0;
+    if (!parse(s, text, out)) {
         return false;
     }
-    bool is_refused = s->change == SETTING_LIVE ? s->limit > 0 && *out_value > s->limit
-                                                : !is_its_value(s, admin, text, *out_value);
+    bool is_refused = s->change == SETTING_LIVE ? s->limit > 0 && out->number > s->limit
+                                                : !is_its_value(s, admin, text, out->number);
     if (is_refused) {
-        return fail(problem, s->hint != NULL ? s->hint : "it cannot be changed in this server");
+        return fail(out, "%s", s->hint != NULL ? s->hint : "it cannot be changed in this server");
     }
-    return s->offset != offsetof(struct settings, max_clients) ||
-           has_files_for(admin, *out_value, problem);
+    return s->offset != offsetof(struct settings, max_clients) || has_files_for(admin, out);
 }
 
 void setting_apply(const struct setting *s, const struct command_admin *admin, int64_t value)
@@ -663,13 +629,12 @@ static bool preset_nearest(const struct setting *s,
                            const char *text,
                            struct error *out_taken)
 {
-    char problem[SETTING_PROBLEM_BYTES];
-    int64_t value = 0;
+    struct setting_value value = {0};
     struct buf nearest = buf_empty(BUF_UNBOUNDED);
-    bool is_taken = find_nearest(s, text, &nearest) &&
-                    setting_accepts(s, admin, buf_bytes(&nearest), &value, problem);
+    bool is_taken =
+        find_nearest(s, text, &nearest) && setting_accepts(s, admin, buf_bytes(&nearest), &value);
     if (is_taken) {
-        setting_apply(s, admin, value);
+        setting_apply(s, admin, value.number);
         buf_append(&nearest, "", 1);
         (void)error_set(out_taken, STATUS_UNSUPPORTED, "%s", (const char *)nearest.data);
     }
@@ -692,10 +657,9 @@ enum status setting_preset(struct settings *settings,
                    ? STATUS_OK
                    : error_set(error, STATUS_UNSUPPORTED, "it cannot be changed in this server");
     }
-    char problem[SETTING_PROBLEM_BYTES];
-    int64_t value = 0;
-    if (setting_accepts(s, &admin, bytes_of_text(text), &value, problem)) {
-        setting_apply(s, &admin, value);
+    struct setting_value value = {0};
+    if (setting_accepts(s, &admin, bytes_of_text(text), &value)) {
+        setting_apply(s, &admin, value.number);
         return is_threshold(s)
                    ? error_set(error, STATUS_UNSUPPORTED, "all replicas must store the same bytes")
                    : STATUS_OK;
@@ -705,7 +669,7 @@ enum status setting_preset(struct settings *settings,
     }
     /* Every redis.conf has limits of output that this server lacks. */
     bool is_wrong = s->change == SETTING_LIVE && s->type != SETTING_OUTPUT && !is_threshold(s);
-    return error_set(error, is_wrong ? STATUS_INVALID : STATUS_UNSUPPORTED, "%s", problem);
+    return error_set(error, is_wrong ? STATUS_INVALID : STATUS_UNSUPPORTED, "%s", value.problem);
 }
 
 const char *setting_name_at(size_t index)

@@ -54,6 +54,11 @@ struct setting {
     void (*show)(const struct command_admin *admin, struct buf *out);
 };
 
+struct setting_value {
+    int64_t number;                      /* for setting_apply, if the text is accepted */
+    char problem[SETTING_PROBLEM_BYTES]; /* why it is not */
+};
+
 /* The table ends with a setting whose name is NULL. */
 extern const struct setting setting_table[];
 
@@ -72,15 +77,11 @@ void setting_show(const struct setting *s, const struct command_admin *admin, st
 
 /* Returns whether the text has the form of the setting's values. Free text has no form. */
 bool setting_recognizes(const struct setting *s, struct bytes text);
-/*
- * Checks a value for CONFIG SET. On success, *out_value is the value to pass to setting_apply. On
- * failure, `problem` holds the reason.
- */
+/* Checks a value for CONFIG SET. */
 bool setting_accepts(const struct setting *s,
                      const struct command_admin *admin,
                      struct bytes text,
-                     int64_t *out_value,
-                     char problem[SETTING_PROBLEM_BYTES]);
+                     struct setting_value *out);
 /* Stores the value of a LIVE setting. Any other has the accepted value by now. */
 void setting_apply(const struct setting *s, const struct command_admin *admin, int64_t value);
 
