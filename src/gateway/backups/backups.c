@@ -164,17 +164,9 @@ static void serve_follower(struct routine *routine, uint64_t every_ms, bool is_n
         buf_append_text(&routine->answer, " 1"); /* Older builds read only two numbers. */
     }
     struct bytes args[2] = {buf_bytes(&routine->answer)};
-    if (!is_noted || routine_ask_metadata(routine, COMMAND_ID_SET, LAST_DELTA_KEY, args)) {
-        resp_write_simple(&routine->out, "OK");
-    }
-}
-
-static void note_refused_loss(struct routine *routine)
-{
-    struct bytes args[2] = {routine->args[3]};
-    if (routine_ask_metadata(routine, COMMAND_ID_SET, REFUSED_LOSS_KEY, args)) {
-        resp_write_simple(&routine->out, "OK");
-    }
+    routine_confirm(routine,
+                    !is_noted ||
+                        routine_ask_metadata(routine, COMMAND_ID_SET, LAST_DELTA_KEY, args));
 }
 
 static void run_backup(struct routine *routine)
@@ -196,7 +188,9 @@ static void run_backup(struct routine *routine)
         serve_follower(routine, name.backup, false);
     } else if (bytes_equal_nocase(routine->args[2], "loss") &&
                *routine->all->level >= LEVEL_SWITCHOVER) {
-        note_refused_loss(routine);
+        struct bytes id[2] = {routine->args[3]};
+        routine_confirm(routine,
+                        routine_ask_metadata(routine, COMMAND_ID_SET, REFUSED_LOSS_KEY, id));
     } else if (bytes_equal_nocase(routine->args[2], "delta") ||
                bytes_equal_nocase(routine->args[2], "expect")) {
         serve_follower(routine, name.backup, true);

@@ -79,7 +79,7 @@ MUST_CHECK bool load_read_settled(struct routine *routine, struct loading_state 
 
 /* loading.c */
 void load_serve(struct routine *routine);
-void load_stage_users(struct routine *routine);
+MUST_CHECK bool load_stage_users(struct routine *routine, struct bytes stored);
 /* An argument that is left out is 0. */
 MUST_CHECK bool load_read_number(struct routine *routine,
                                  size_t arg,

@@ -524,11 +524,8 @@ bool load_check_users(struct routine *routine, struct bytes stored)
 }
 
 /* Users that took effect now could lock the loader out before it has ended its load. */
-void load_stage_users(struct routine *routine)
+bool load_stage_users(struct routine *routine, struct bytes stored)
 {
-    struct bytes args[2] = {bytes_of_text(STAGED_FIELD), routine_last_arg(routine)};
-    if (load_check_users(routine, args[1]) &&
-        routine_ask_metadata(routine, COMMAND_ID_HSET, STAGED_KEY, args)) {
-        resp_write_simple(&routine->out, "OK");
-    }
+    struct bytes args[2] = {bytes_of_text(STAGED_FIELD), stored};
+    return routine_ask_metadata(routine, COMMAND_ID_HSET, STAGED_KEY, args);
 }

@@ -163,7 +163,9 @@ static void store(struct routine *routine)
     } else if (bytes_equal_nocase(kind, "libraries")) {
         libraries_restore(routine);
     } else if (bytes_equal_nocase(kind, "users")) {
-        load_stage_users(routine);
+        struct bytes users = routine_last_arg(routine);
+        routine_confirm(routine,
+                        load_check_users(routine, users) && load_stage_users(routine, users));
     } else {
         (void)routine_fail(routine, ERROR_SYNTAX);
     }

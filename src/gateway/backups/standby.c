@@ -95,12 +95,6 @@ static bool ask_field(struct routine *routine,
                                 (struct bytes[2]){bytes_of_text(field), value});
 }
 
-static bool keep_users(struct routine *routine, struct bytes stored)
-{
-    struct bytes args[2] = {bytes_of_text(STAGED_FIELD), stored};
-    return routine_ask_metadata(routine, COMMAND_ID_HSET, STAGED_KEY, args);
-}
-
 static bool check_digests(struct routine *routine, struct bytes digests)
 {
     return digests.size % SANDBOX_DIGEST_BYTES == 0 ||
@@ -150,7 +144,7 @@ static bool install_catalog(struct routine *routine, const struct loading_delta 
     return routine->call.value.integer == 0 ||
            (take_field(routine, FIELD_LIBRARIES, delta->attempt, libraries_replace) &&
             take_field(routine, FIELD_SCRIPTS, delta->attempt, remove_scripts) &&
-            take_field(routine, FIELD_USERS, delta->attempt, keep_users) &&
+            take_field(routine, FIELD_USERS, delta->attempt, load_stage_users) &&
             (!delta->serves || (load_install_users(routine) &&
                                 routine_ask_metadata(routine, COMMAND_ID_DEL, STAGED_KEY, none))));
 }

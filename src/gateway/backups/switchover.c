@@ -93,13 +93,13 @@ static void note_ancestor(struct routine *routine)
         .optional_count = 1,
     };
     struct bytes oldest[2] = {bytes_of_text("0"), bytes_of_text(BEYOND_LAST_ANCESTOR)};
-    if (load_read_number(routine, 3, INT64_MAX, &number) &&
-        load_read_number(routine, 4, LOAD_TIME_MS_MAX, &number) &&
-        routine_ask_group(routine, &add) &&
-        (routine->call.value.integer == 0 ||
-         routine_ask_metadata(routine, COMMAND_ID_ZREMRANGEBYRANK, ANCESTRY_KEY, oldest))) {
-        resp_write_simple(&routine->out, "OK");
-    }
+    routine_confirm(
+        routine,
+        load_read_number(routine, 3, INT64_MAX, &number) &&
+            load_read_number(routine, 4, LOAD_TIME_MS_MAX, &number) &&
+            routine_ask_group(routine, &add) &&
+            (routine->call.value.integer == 0 ||
+             routine_ask_metadata(routine, COMMAND_ID_ZREMRANGEBYRANK, ANCESTRY_KEY, oldest)));
 }
 
 static bool take_number(struct bytes *rest, uint64_t *out_number)

@@ -225,6 +225,13 @@ bool routine_fail(struct routine *routine, const char *text)
     return false;
 }
 
+void routine_confirm(struct routine *routine, bool is_done)
+{
+    if (is_done) {
+        resp_write_simple(&routine->out, "OK");
+    }
+}
+
 bool routine_has_level(struct routine *routine, uint32_t level, const char *error)
 {
     return *routine->all->level >= level || routine_fail(routine, error);

@@ -172,6 +172,8 @@ void routine_linger(struct routine *routine, uint64_t delay_ms);
 void routine_renew(struct routine *routine);
 /* Writes an error reply and returns false. */
 bool routine_fail(struct routine *routine, const char *text);
+/* Writes OK if the command is done. Otherwise it has its error reply already. */
+void routine_confirm(struct routine *routine, bool is_done);
 /* Returns false, with that error reply, unless all nodes have confirmed the level. */
 MUST_CHECK bool routine_has_level(struct routine *routine, uint32_t level, const char *error);
 /* Returns false, with an error reply, once the request timeout has passed. */

@@ -181,13 +181,6 @@ static bool carry_out(struct routine *routine, enum policy policy, load_fn load,
     return is_done;
 }
 
-static void confirm(struct routine *routine, bool is_done)
-{
-    if (is_done) {
-        resp_write_simple(&routine->out, "OK");
-    }
-}
-
 bool libraries_flush(struct routine *routine)
 {
     return libraries_read(routine) && (scripts_of(routine)->libraries.names.count == 0 ||
@@ -333,7 +326,7 @@ void function_restore(struct routine *routine)
     }
     for (enum policy p = POLICY_APPEND; p <= POLICY_FLUSH; p++) {
         if (bytes_equal_nocase(word, policies[p])) {
-            confirm(routine, carry_out(routine, p, load_payload, routine->args[2]));
+            routine_confirm(routine, carry_out(routine, p, load_payload, routine->args[2]));
             return;
         }
     }
@@ -344,7 +337,8 @@ void function_restore(struct routine *routine)
 
 void libraries_restore(struct routine *routine)
 {
-    confirm(routine, carry_out(routine, POLICY_FLUSH, load_stored, routine_last_arg(routine)));
+    routine_confirm(routine,
+                    carry_out(routine, POLICY_FLUSH, load_stored, routine_last_arg(routine)));
 }
 
 bool libraries_check(struct routine *routine, struct bytes stored)
@@ -360,7 +354,7 @@ bool libraries_replace(struct routine *routine, struct bytes stored)
 
 void function_delete(struct routine *routine)
 {
-    confirm(routine, carry_out(routine, POLICY_DELETE, NULL, (struct bytes){0}));
+    routine_confirm(routine, carry_out(routine, POLICY_DELETE, NULL, (struct bytes){0}));
 }
 
 void function_flush(struct routine *routine)
@@ -370,6 +364,6 @@ void function_flush(struct routine *routine)
     } else if (!scripts_has_flush_mode(routine)) {
         resp_write_error(&routine->out, "ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
     } else {
-        confirm(routine, carry_out(routine, POLICY_FLUSH, NULL, (struct bytes){0}));
+        routine_confirm(routine, carry_out(routine, POLICY_FLUSH, NULL, (struct bytes){0}));
     }
 }

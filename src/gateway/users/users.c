@@ -343,13 +343,6 @@ static int64_t change_for_client(struct routine *routine, edit_fn edit)
     return store_preset(routine) ? change_users(routine, edit, (struct bytes){0}) : -1;
 }
 
-static void change_and_confirm(struct routine *routine, edit_fn edit)
-{
-    if (change_for_client(routine, edit) >= 0) {
-        resp_write_simple(&routine->out, "OK");
-    }
-}
-
 /* ---- the commands ---------------------------------------------------------------------------- */
 
 /*
@@ -419,7 +412,7 @@ static void run_setuser(struct routine *routine)
     } else if (!rules_allow_word(routine->args[2])) {
         (void)routine_fail(routine, "ERR Usernames can't contain spaces or null characters");
     } else {
-        change_and_confirm(routine, set_user);
+        routine_confirm(routine, change_for_client(routine, set_user) >= 0);
     }
 }
 
@@ -479,7 +472,7 @@ static void run_set_password(struct routine *routine)
                           "ERR a password is longer than %u bytes",
                           LIMIT_PASSWORD_BYTES);
     } else {
-        change_and_confirm(routine, set_password);
+        routine_confirm(routine, change_for_client(routine, set_password) >= 0);
     }
 }
 
