@@ -58,29 +58,9 @@ const struct command *port_command(enum port_mode mode, const struct command *co
 
 /* ---- settings -------------------------------------------------------------------------------- */
 
-static void show_hosts(const struct command_admin *admin, struct buf *out)
-{
-    setting_append_hosts(listen_either(admin->listen, LISTEN_CLUSTER), out);
-}
-
-static void show_port(const struct command_admin *admin, struct buf *out)
-{
-    setting_append_port(admin->listen->at[LISTEN_CLUSTER][0], out);
-}
-
-static void show_tls_port(const struct command_admin *admin, struct buf *out)
-{
-    setting_append_port(admin->listen->at[LISTEN_CLUSTER_TLS][0], out);
-}
-
 static void show_peer_port(const struct command_admin *admin, struct buf *out)
 {
     setting_append_port(admin->peer_listen, out);
-}
-
-static void show_timeout(const struct command_admin *admin, struct buf *out)
-{
-    buf_printf(out, "%u", admin->config->election_timeout_ms);
 }
 
 static void show_announced_host(const struct command_admin *admin, struct buf *out)
@@ -88,30 +68,26 @@ static void show_announced_host(const struct command_admin *admin, struct buf *o
     buf_append_text(out, admin->config->announce_host != NULL ? admin->config->announce_host : "");
 }
 
-static void show_announced_port(const struct command_admin *admin, struct buf *out)
-{
-    buf_printf(out, "%u", admin->config->announce_ports[ENDPOINT_CLUSTER]);
-}
-
-static void show_announced_tls_port(const struct command_admin *admin, struct buf *out)
-{
-    buf_printf(out, "%u", admin->config->announce_ports[ENDPOINT_CLUSTER_TLS]);
-}
-
-#define OPTION(show_, option) .show = (show_), .hint = "it is given at the start, see " option
+#define FROM(source_, number_) .source = SETTING_FROM_##source_, .number = (number_)
+#define FIELD(member) FROM(OPTION, offsetof(struct node_config, member))
+#define SEE(option) .hint = "it is given at the start, see " option
 #define FACT(value_, hint_) .type = SETTING_YES_NO, .value = (value_), .hint = (hint_)
 
 /* These replace the settings of the same names. */
 static const struct setting cluster_settings[] = {
-    {"bind", OPTION(show_hosts, "--listen-cluster-clients")},
-    {"port", OPTION(show_port, "--listen-cluster-clients")},
-    {"tls-port", OPTION(show_tls_port, "--listen-cluster-clients-tls")},
+    {"bind", FROM(HOSTS, LISTEN_CLUSTER), SEE("--listen-cluster-clients")},
+    {"port", FROM(PORT, LISTEN_CLUSTER), SEE("--listen-cluster-clients")},
+    {"tls-port", FROM(PORT, LISTEN_CLUSTER_TLS), SEE("--listen-cluster-clients-tls")},
     {"cluster-enabled", .change = SETTING_IMMUTABLE, .value = "yes"},
     {"cluster-port", .change = SETTING_IMMUTABLE, .show = show_peer_port},
-    {"cluster-node-timeout", OPTION(show_timeout, "--election-timeout")},
-    {"cluster-announce-ip", OPTION(show_announced_host, "--announce-host")},
-    {"cluster-announce-port", OPTION(show_announced_port, "--announce-cluster-port")},
-    {"cluster-announce-tls-port", OPTION(show_announced_tls_port, "--announce-cluster-tls-port")},
+    {"cluster-node-timeout", FIELD(election_timeout_ms), SEE("--election-timeout")},
+    {"cluster-announce-ip", .show = show_announced_host, SEE("--announce-host")},
+    {"cluster-announce-port",
+     FIELD(announce_ports[ENDPOINT_CLUSTER]),
+     SEE("--announce-cluster-port")},
+    {"cluster-announce-tls-port",
+     FIELD(announce_ports[ENDPOINT_CLUSTER_TLS]),
+     SEE("--announce-cluster-tls-port")},
     {"cluster-require-full-coverage", FACT("no", "each group serves while it has a majority")},
     {"cluster-allow-reads-when-down", FACT("no", "a read needs a majority of its group")},
     {"cluster-allow-pubsubshard-when-down", FACT("no", "messages need a majority of the nodes")},

@@ -26,7 +26,7 @@
 /* ---- computed values ------------------------------------------------------------------------- */
 
 /* Redis has a single port, so this lists only the hosts that share the first address's port. */
-void setting_append_hosts(const char *const *addresses, struct buf *out)
+static void append_hosts(const char *const *addresses, struct buf *out)
 {
     for (size_t i = 0; addresses[i] != NULL; i++) {
         struct bytes address = bytes_of_text(addresses[i]);
@@ -40,21 +40,6 @@ void setting_append_hosts(const char *const *addresses, struct buf *out)
 void setting_append_port(const char *address, struct buf *out)
 {
     buf_printf(out, "%d", address != NULL ? address_port(bytes_of_text(address)) : 0);
-}
-
-static void show_hosts(const struct command_admin *admin, struct buf *out)
-{
-    setting_append_hosts(listen_either(admin->listen, LISTEN_PLAIN), out);
-}
-
-static void show_port(const struct command_admin *admin, struct buf *out)
-{
-    setting_append_port(admin->listen->at[LISTEN_PLAIN][0], out);
-}
-
-static void show_tls_port(const struct command_admin *admin, struct buf *out)
-{
-    setting_append_port(admin->listen->at[LISTEN_TLS][0], out);
 }
 
 static void show_dir(const struct command_admin *admin, struct buf *out)
@@ -175,13 +160,13 @@ const struct setting setting_table[] = {
     THRESHOLD("rdbcompression", compresses, SETTING_YES_NO, 0, 1),
 
     /* Addresses and storage. */
-    {.name = "bind", .show = show_hosts, .hint = HINT_ADDRESS},
-    {.name = "port", .type = SETTING_NUMBER, .show = show_port, .max = UINT16_MAX,
-     .hint = HINT_ADDRESS},
+    {.name = "bind", .source = SETTING_FROM_HOSTS, .number = LISTEN_PLAIN, .hint = HINT_ADDRESS},
+    {.name = "port", .type = SETTING_NUMBER, .source = SETTING_FROM_PORT, .number = LISTEN_PLAIN,
+     .max = UINT16_MAX, .hint = HINT_ADDRESS},
     SHOWN("dir", SETTING_PROTECTED, show_dir),
     {.name = "databases", .change = SETTING_IMMUTABLE, .number = LIMIT_DATABASES},
-    {.name = "tls-port", .type = SETTING_NUMBER, .show = show_tls_port, .max = UINT16_MAX,
-     .hint = "addresses are given at the start, see --tls-port"},
+    {.name = "tls-port", .type = SETTING_NUMBER, .source = SETTING_FROM_PORT, .number = LISTEN_TLS,
+     .max = UINT16_MAX, .hint = "addresses are given at the start, see --tls-port"},
     IMMUTABLE("unixsocket", ""),
     IMMUTABLE("unixsocketperm", "0"),
 
@@ -344,6 +329,13 @@ void setting_show(const struct setting *s, const struct command_admin *admin, st
         buf_printf(out, "%" PRId64, live_value(s, admin));
     } else if (s->change == SETTING_TLS) {
         buf_append_text(out, tls_settings_show(admin->tls, s->tls));
+    } else if (s->source == SETTING_FROM_HOSTS) {
+        append_hosts(listen_either(admin->listen, s->number), out);
+    } else if (s->source == SETTING_FROM_PORT) {
+        setting_append_port(admin->listen->at[s->number][0], out);
+    } else if (s->source == SETTING_FROM_OPTION) {
+        const void *option = (const uint8_t *)admin->config + s->number;
+        buf_printf(out, "%" PRIu32, *(const uint32_t *)option);
     } else if (s->value == NULL) {
         buf_printf(out, "%" PRIu32, s->number);
     } else {

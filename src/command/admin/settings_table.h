@@ -36,6 +36,14 @@ enum setting_change {
     SETTING_PASSWORD,  /* Reaches all nodes. Lasts for good, with the users. */
 };
 
+/* This says how a row with neither `value` nor show() is shown, and what its `number` means. */
+enum setting_source {
+    SETTING_FROM_NUMBER,
+    SETTING_FROM_HOSTS,  /* of an enum listen_kind, or else of its partner with TLS */
+    SETTING_FROM_PORT,   /* of an enum listen_kind */
+    SETTING_FROM_OPTION, /* at the offset of a uint32_t in struct node_config */
+};
+
 struct setting {
     const char *name;
     enum setting_type type;
@@ -45,7 +53,8 @@ struct setting {
     const char *choices;    /* separated by ", " */
     enum tls_setting tls;   /* for TLS */
     enum evict_field field; /* for CLUSTER */
-    uint32_t number;        /* the constant value, if there is neither `value` nor show() */
+    enum setting_source source;
+    uint32_t number;
     int64_t min;
     int64_t max;
     size_t offset;    /* for LIVE: offset of an 8-byte field in struct settings */
@@ -68,8 +77,6 @@ const struct setting *setting_find(struct bytes name);
 /* Returns the cluster's settings as far as this node knows them. */
 const struct evict_settings *setting_maxmemory(const struct command_admin *admin);
 
-/* Appends the value of `bind` for these addresses. `also` ends with NULL, and may be NULL. */
-void setting_append_hosts(const char *const *addresses, struct buf *out);
 /* Appends the port of an address, or 0 if the address is NULL. */
 void setting_append_port(const char *address, struct buf *out);
 /* Appends the setting's value as CONFIG GET shows it. */
