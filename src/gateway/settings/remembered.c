@@ -64,24 +64,23 @@ void remembered_append(const struct remembered *m, struct buf *out)
 static void apply(const struct remembered *m, struct shared_setting *shared)
 {
     const struct setting *s = shared->setting;
-    struct setting_value value = {0};
+    struct setting_value *v = &shared->value;
     if (is_overridden(m, shared)) {
         shared->is_overridden = true;
-    } else if (setting_accepts(s, m->admin, buf_bytes(&shared->text), &value)) {
-        setting_apply(s, m->admin, value.number);
-        audit_note(m->env, AUDIT_EVENT_SETTING, s->name, "%" PRId64, value.number);
+    } else if (setting_accepts(s, m->admin, buf_bytes(&shared->text), v)) {
+        setting_apply(s, m->admin, v->number);
+        audit_note(m->env, AUDIT_EVENT_SETTING, s->name, "%" PRId64, v->number);
         env_log(m->env,
                 ENV_LEVEL_INFO,
                 "setting from another node %s=%" PRId64,
                 s->name,
-                value.number);
+                v->number);
     } else {
-        shared->is_refused = true;
         env_log(m->env,
                 ENV_LEVEL_WARNING,
                 "this node cannot follow a CONFIG SET of %s: %s",
                 s->name,
-                value.problem);
+                v->problem);
     }
 }
 
@@ -111,10 +110,8 @@ uint64_t remembered_take(struct remembered *m, struct decoder *d)
 void remembered_append_refusal(const struct remembered *m, uint64_t version, struct buf *out)
 {
     for (const struct shared_setting *s = m->shared; s < m->shared + COUNT_OF(m->shared); s++) {
-        struct setting_value value = {0};
-        if (s->is_refused && s->version == version) {
-            (void)setting_accepts(s->setting, m->admin, buf_bytes(&s->text), &value);
-            buf_printf(out, "%s: %s", s->setting->name, value.problem);
+        if (s->value.problem[0] != '\0' && s->version == version) {
+            buf_printf(out, "%s: %s", s->setting->name, s->value.problem);
             return;
         }
     }

@@ -65,8 +65,8 @@ struct shared_setting {
     int64_t set_ms;      /* by this node's monotonic clock, so it may be negative */
     uint64_t configured; /* the value with which the node that took the command had started */
     struct buf text;
-    bool is_refused;    /* This node cannot have that value, and only passes it on. */
-    bool is_overridden; /* This node has started with an edited option, and tells nobody. */
+    struct setting_value value; /* If it has a problem here, this node only passes it on. */
+    bool is_overridden;         /* This node has started with an edited option, and tells nobody. */
 };
 
 /* The owner sets all but `shared`, gives the changes their versions, and sends them. */
