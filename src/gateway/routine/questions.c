@@ -21,26 +21,10 @@ struct message {
 };
 
 /* The question of a newer build gets an empty row. */
-static const struct question_row *find_row(const struct routines *all,
-                                           enum question_kind kind,
-                                           void **out_state)
-{
-    static const struct question_row none;
-    services_each(s, all) {
-        const struct question_row *row =
-            kind < QUESTION_COUNT ? &s->service->questions[kind] : &none;
-        if (row->answer != NULL || row->report != NULL) {
-            *out_state = s->state;
-            return row;
-        }
-    }
-    return &none;
-}
-
 static const struct question_row *row_of(const struct routines *all, enum question_kind kind)
 {
-    void *state = NULL;
-    return find_row(all, kind, &state);
+    static const struct question_row none;
+    return all->answerers[kind] != NULL ? &all->answerers[kind]->service->questions[kind] : &none;
 }
 
 static bool send_to(struct routines *all, uint32_t node, enum peer_class class, struct message m)
@@ -62,13 +46,12 @@ static bool send_to(struct routines *all, uint32_t node, enum peer_class class, 
 
 static bool answer(const struct routines *all, const struct peer_question *q)
 {
-    void *state = NULL;
-    const struct question_row *row = find_row(all, q->kind, &state);
+    const struct question_row *row = row_of(all, q->kind);
     if (row->report != NULL) {
-        row->report(state, q->text);
+        row->report(all->answerers[q->kind]->state, q->text);
         return true;
     }
-    return row->answer != NULL && row->answer(state, q);
+    return row->answer != NULL && row->answer(all->answerers[q->kind]->state, q);
 }
 
 /* A routine that does not gather the texts of all nodes ends with the first, in routine->answer. */

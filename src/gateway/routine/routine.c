@@ -34,6 +34,12 @@ void routines_register(struct routines *all, const struct service *service, void
     }
     ensure(count < ROUTINE_SERVICES_MAX);
     all->services[count] = (struct registered_service){service, state};
+    for (size_t kind = 0; kind < QUESTION_COUNT; kind++) {
+        if (service->questions[kind].answer != NULL || service->questions[kind].report != NULL) {
+            ensure(all->answerers[kind] == NULL);
+            all->answerers[kind] = &all->services[count];
+        }
+    }
     if (service->init != NULL) {
         service->init(state);
     }

@@ -72,6 +72,7 @@ struct routines {
     const uint32_t *level; /* that all nodes have confirmed */
     struct channel channel;
     struct registered_service services[ROUTINE_SERVICES_MAX + 1]; /* ends with an empty one */
+    const struct registered_service *answerers[UINT8_MAX + 1]; /* by question_kind; may be NULL */
     struct list list;
     uint32_t count;       /* the length of `list` */
     struct omap reserved; /* Each name belongs to one living routine, see routine_reserve. */
