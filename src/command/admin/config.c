@@ -5,12 +5,10 @@
 #include "base/glob.h"
 #include "base/level.h"
 #include "base/protocol/resp_writer.h"
-#include "command/admin/admin.h"
 #include "command/admin/clients.h"
 #include "command/admin/port.h"
 #include "command/admin/settings_table.h"
 #include "command/argument.h"
-#include "command/command.h"
 #include "command/help.h"
 
 #define VALUE_BYTES_MAX (64u * KIB)
@@ -108,7 +106,7 @@ const struct command command_set_history = {
     .level = LEVEL_HISTORY,
 };
 
-static const struct command_admin *admin_of(const struct command_call *call)
+const struct command_admin *admin_of(const struct command_call *call)
 {
     ensure(call->server != NULL);
     ensure(call->server->admin != NULL);
@@ -198,16 +196,6 @@ static bool set_fail(struct command_call *call, struct bytes name, const char *p
     return false;
 }
 
-static bool is_in(const struct pair *pairs, size_t count, const struct setting *s)
-{
-    for (size_t i = 0; i < count; i++) {
-        if (pairs[i].setting == s) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Looks up the names, and rejects unknown, immutable, protected and duplicate settings. */
 static bool find_settings(struct command_call *call, struct pair *pairs, size_t count)
 {
@@ -226,8 +214,10 @@ static bool find_settings(struct command_call *call, struct pair *pairs, size_t 
         if (s->change == SETTING_PROTECTED) {
             return set_fail(call, name, "can't set protected config");
         }
-        if (is_in(pairs, i, s)) {
-            return set_fail(call, name, "duplicate parameter");
+        for (size_t earlier = 0; earlier < i; earlier++) {
+            if (pairs[earlier].setting == s) {
+                return set_fail(call, name, "duplicate parameter");
+            }
         }
         pairs[i].setting = s;
     }
@@ -333,12 +323,11 @@ bool config_accepts(const struct command_server *server,
                     const struct bytes *args,
                     size_t arg_count)
 {
-    struct buf unused;
+    struct buf unused = buf_empty(BUF_UNBOUNDED);
     struct command_call call = {.args = args, .reply = &unused, .server = server, .client = client};
     struct pair pairs[PAIRS_MAX];
     size_t count = (arg_count - 2) / 2;
     ensure(has_pairs(arg_count));
-    buf_init(&unused, BUF_UNBOUNDED);
     bool is_good = find_settings(&call, pairs, count) && !has_tls(pairs, count) &&
                    read_values(&call, pairs, count);
     buf_deinit(&unused);

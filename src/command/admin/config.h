@@ -2,6 +2,7 @@
 #ifndef COMMAND_ADMIN_CONFIG_H
 #define COMMAND_ADMIN_CONFIG_H
 
+#include "command/admin/admin.h"
 #include "command/command.h"
 #include "model/evict/settings.h"
 
@@ -10,6 +11,7 @@ extern const struct command command_set_limit;
 /* This is the same for settings of the history, which need a higher level. */
 extern const struct command command_set_history;
 
+const struct command_admin *admin_of(const struct command_call *call);
 /* Returns what a command would change of the cluster's limit, if it is a CONFIG SET. */
 struct evict_change config_limit_change(const struct command *command,
                                         const struct bytes *args,

@@ -6,7 +6,7 @@
 #include "base/protocol/resp_writer.h"
 #include "base/redis_version.h"
 #include "base/units.h"
-#include "command/admin/admin.h"
+#include "command/admin/config.h"
 #include "command/admin/sentinel.h"
 #include "command/argument.h"
 #include "command/command.h"
@@ -132,13 +132,6 @@ const struct command command_table_server[] = {
     },
     {.name = NULL},
 };
-
-static const struct command_admin *admin_of(const struct command_call *call)
-{
-    ensure(call->server != NULL);
-    ensure(call->server->admin != NULL);
-    return call->server->admin;
-}
 
 /* ---- INFO, LOLWUT ---------------------------------------------------------------------------- */
 
