@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/level.h"
 #include "base/limits.h"
 #include "sim/summary.h"
 
@@ -32,6 +33,7 @@ struct arguments {
     uint64_t count;
     enum plan_kind plan; /* PLAN_KIND_COUNT lets the seed choose */
     enum layout_kind layout;
+    uint64_t older_level; /* LEVEL_NEWEST lets the seed choose */
     bool is_trace_printed;
 };
 
@@ -41,7 +43,8 @@ static int usage(void)
                 "       dougong-sim suite --from A --count N\n"
                 "       dougong-sim hash --from A --count N\n"
                 "each with --plan NAME: not the plan that the seed says\n"
-                "and --layout loopback|zones|regions|far|uneven|distant: nor its layout\n",
+                "and --layout loopback|zones|regions|far|uneven|distant: nor its layout\n"
+                "and --older LEVEL: with older builds of that level\n",
                 stderr);
     return 2;
 }
@@ -86,6 +89,7 @@ static bool parse_arguments(int argc, char **argv, struct arguments *out)
         .count = 1,
         .plan = PLAN_KIND_COUNT,
         .layout = LAYOUT_ANY,
+        .older_level = LEVEL_NEWEST,
     };
     for (int i = 2; i < argc; i++) {
         const char *next = i + 1 < argc ? argv[i + 1] : NULL;
@@ -102,6 +106,8 @@ static bool parse_arguments(int argc, char **argv, struct arguments *out)
             is_good = parse_plan(next, &out->plan);
         } else if (strcmp(argv[i], "--layout") == 0) {
             is_good = parse_layout(next, &out->layout);
+        } else if (strcmp(argv[i], "--older") == 0) {
+            is_good = parse_number(next, &out->older_level) && out->older_level < LEVEL_NEWEST;
         } else if (strcmp(argv[i], "--count") == 0) {
             is_good = parse_number(next, &out->count) && out->count <= SPAN_MAX;
         }
@@ -134,7 +140,13 @@ static int command_run(const struct arguments *a)
     struct buf report;
     buf_init(&report, REPORT_BYTES_MAX);
     struct run_result r;
-    run_seed(a->seed, a->plan, a->layout, a->is_trace_printed, &r, &report);
+    run_seed(a->seed,
+             a->plan,
+             a->layout,
+             (unsigned)a->older_level,
+             a->is_trace_printed,
+             &r,
+             &report);
     if (r.is_failed) {
         (void)fwrite(report.data, 1, report.size, stdout);
     }
@@ -223,7 +235,13 @@ static _Noreturn void child_run(const struct arguments *a, struct child_report *
     (void)setrlimit(RLIMIT_CPU, &limit);
     struct buf report;
     buf_init(&report, REPORT_BYTES_MAX);
-    run_seed(a->seed, a->plan, a->layout, false, &shared->result, &report);
+    run_seed(a->seed,
+             a->plan,
+             a->layout,
+             (unsigned)a->older_level,
+             false,
+             &shared->result,
+             &report);
     buf_deinit(&report);
     struct point_walk walk = {.shared = shared};
     reached_each(point_save, &walk);

@@ -179,6 +179,7 @@ sim_lib = static_library(
         'plans/plan.c',
         'plans/recovery.c',
         'plans/recovery_clients.c',
+        'plans/releases.c',
         'plans/restarts.c',
         'plans/sealed.c',
         'plans/spans.c',

@@ -256,10 +256,14 @@ struct run_result {
     uint64_t hash;
 };
 
-/* Runs one seed. See plan_init for forced_plan. A failure is explained in out_report. */
+/*
+ * Runs one seed. See plan_init for forced_plan. An older_level below LEVEL_NEWEST demands older
+ * builds of that level. A failure is explained in out_report.
+ */
 void run_seed(uint64_t seed,
               enum plan_kind forced_plan,
               enum layout_kind layout,
+              unsigned older_level,
               bool is_trace_printed,
               struct run_result *out_result,
               struct buf *out_report);

@@ -3,12 +3,14 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/level.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "cluster/identity/bootstrap.h"
 #include "sim/client_kinds.h"
 #include "sim/run_internal.h"
 
+#define DRAWS_MAX 1000u
 #define PURPOSE_OPTIONS 1u
 /* Forced plans have all kinds of clients only from such a seed on. */
 #define SPLITS_SEED_SHIFT 5000u
@@ -97,11 +99,24 @@ static void draw_plan(struct run *r, enum plan_kind forced)
     plan_add_stale_clients(&r->plan, seed);
     plan_add_splits(&r->plan, seed, &r->prng, has_splits);
     plan_add_variant(&r->plan, seed);
+    plan_pick_release(&r->plan, &r->world);
 }
 
-static void make_plan(struct run *r, enum plan_kind forced)
+static void make_plan(struct run *r, enum plan_kind forced, unsigned older_level)
 {
     draw_plan(r, forced);
+    if (older_level < LEVEL_NEWEST) {
+        for (unsigned draws = 0; !plan_takes_release(&r->plan, older_level) && !r->world.is_failed;
+             draws++) {
+            draw_plan(r, forced);
+            if (draws == DRAWS_MAX) {
+                world_fail(&r->world, "this plan has no older builds of that level");
+            }
+        }
+        r->plan.env.older_level = older_level;
+        r->goal = GOAL_NONE;
+        return;
+    }
     r->goal = goal_pick(forced, &r->plan, r->world.seed);
     while (!goal_fits(r->goal, &r->plan, r->world.seed)) {
         draw_plan(r, forced);
@@ -645,6 +660,7 @@ void run_take_over(struct run *r, void *owner, void (*turned)(void *owner, struc
 void run_seed(uint64_t seed,
               enum plan_kind forced_plan,
               enum layout_kind layout,
+              unsigned older_level,
               bool is_trace_printed,
               struct run_result *out_result,
               struct buf *out_report)
@@ -652,7 +668,7 @@ void run_seed(uint64_t seed,
     struct run r = {.report = out_report};
     world_init(&r.world, seed, is_trace_printed);
     r.prng = world_prng(&r.world, PURPOSE_OPTIONS);
-    make_plan(&r, forced_plan);
+    make_plan(&r, forced_plan, older_level);
     layout_pick(&r.plan, &r.world, layout);
     run_init(&r);
     if (r.plan.kind == PLAN_VOLUMES) {

@@ -59,7 +59,9 @@ struct node_options sim_env_node_options(struct sim_env *e)
         .listen.at[LISTEN_PLAIN][0] = e->addresses[SIM_PORT_CLIENT],
         .listen.at[LISTEN_CLUSTER][0] = o->has_cluster_port ? e->addresses[SIM_PORT_CLUSTER] : NULL,
         .listen.at[LISTEN_ZOOKEEPER][0] =
-            o->has_zookeeper && !e->is_older ? e->addresses[SIM_PORT_ZOOKEEPER] : NULL,
+            o->has_zookeeper && (!e->is_older || o->older_level >= LEVEL_ZOOKEEPER)
+                ? e->addresses[SIM_PORT_ZOOKEEPER]
+                : NULL,
         .listen.at[LISTEN_SENTINEL][0] = o->has_sentinel ? e->addresses[SIM_PORT_SENTINEL] : NULL,
         .config.log_segment_bytes = o->log_segment_bytes,
         .config.log_segments = o->log_segments,

@@ -1,5 +1,4 @@
 /* This file decides which runs have a cache with a limit, and makes the plan `evictions`. */
-#include "base/level.h"
 #include "base/limits.h"
 #include "cluster/identity/bootstrap.h"
 #include "sim/plans/plan.h"
@@ -39,7 +38,6 @@ static void pick_fixed_members(struct plan *plan, struct prng *p)
         plan->workload.has_full_disks = true;
     } else if (prng_chance(p, 350)) {
         o->older_build_per_mille = 300;
-        o->older_level = prng_chance(p, 500) ? LEVEL_MANY_GROUPS : LEVEL_MONITORING;
         plan->faults.weight[SIM_FAULT_KILL_ALL] += 12;
     }
 }

@@ -1,5 +1,4 @@
 /* This file says where the nodes of the plans `hosts` and `five` are, and varies others. */
-#include "base/level.h"
 #include "sim/plans/plan.h"
 
 /* So many seeds from each of the next two on give other plans five copies, or shared hosts. */
@@ -109,10 +108,6 @@ void plan_add_variant(struct plan *plan, uint64_t seed)
     uint64_t first = seed - seed % VARIANT_SEEDS;
     if (first == FIVE_SEED_MIN && has_variants(plan)) {
         plan->env.copies = MAP_COPIES_MAX;
-        if (plan->env.older_level < LEVEL_MAP) {
-            /* Without a map, a founder that lacks data cannot know that the founding is over. */
-            plan->env.older_level = LEVEL_HOSTS - 1;
-        }
         plan->nodes = plan->admin.is_on ? PLAN_NODES_MAX : MAP_COPIES_MAX;
         plan_set_founders(plan, MAP_COPIES_MAX);
     } else if (first == HOSTS_SEED_MIN && plan->kind == PLAN_MEMBERS && !plan->admin.is_gentle) {

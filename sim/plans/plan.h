@@ -236,6 +236,9 @@ void plan_pick_backlog(struct plan *plan, uint64_t seed, struct prng *p);
 void plan_pick_hosts(struct plan *plan, struct prng *p);
 /* Gives the other plans of some seeds five copies or shared hosts. It draws no number. */
 void plan_add_variant(struct plan *plan, uint64_t seed);
+/* Returns true if the plan has older builds, and they may be of this level. */
+bool plan_takes_release(const struct plan *plan, unsigned level);
+void plan_pick_release(struct plan *plan, const struct world *w);
 /* Adds a cache, and takes out the clients that cannot work beside one. */
 void plan_give_cache(struct plan *plan);
 /* Adds a few clients of the tree (znodes.c). */

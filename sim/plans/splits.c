@@ -1,5 +1,4 @@
 /* The plan `splits` is one of the other plans, shortened, during which groups split. */
-#include "base/level.h"
 #include "base/limits.h"
 #include "sim/plans/plan.h"
 
@@ -52,7 +51,6 @@ static void shorten(struct plan *plan, struct prng *p)
 
 void plan_add_splits(struct plan *plan, uint64_t seed, struct prng *p, bool is_forced)
 {
-    static const unsigned released[] = {LEVEL_FIRST, LEVEL_USERS, LEVEL_MANY_GROUPS};
     struct sim_env_options *o = &plan->env;
     if (is_forced) {
         shorten(plan, p);
@@ -69,9 +67,6 @@ void plan_add_splits(struct plan *plan, uint64_t seed, struct prng *p, bool is_f
     plan->deals.may_split = true;
     plan->lock_clients.groups = o->groups + plan->splitter.count;
     plan->has_heavy = false;
-    if (o->older_build_per_mille > 0 && o->older_level == LEVEL_FIRST) {
-        o->older_level = released[prng_below(p, COUNT_OF(released))];
-    }
     if (plan->splitter.is_calm) {
         plan->nodes = 3;
         plan_set_founders(plan, 3);

@@ -1,5 +1,4 @@
 /* This file makes the plan `subscribers`. All else is cut down, so that its runs are short. */
-#include "base/level.h"
 #include "base/limits.h"
 #include "sim/plans/plan.h"
 
@@ -24,7 +23,6 @@ static void pick_rough(struct plan *plan, struct prng *p)
     plan->faults.gap_us_max = prng_between(p, 500, 2000) * MS_US;
     plan->faults.cut_pause_per_mille = 300;
     plan->env.older_build_per_mille = prng_chance(p, 200) ? (unsigned)prng_between(p, 300, 900) : 0;
-    plan->env.older_level = LEVEL_FAREWELL - 1;
     plan->story = prng_chance(p, 250) ? STORY_LASTING_CUT : STORY_NONE;
 }
 

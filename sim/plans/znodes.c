@@ -1,6 +1,5 @@
 /* This file makes the plan `znodes`. All else is cut down, so that thousands of runs take minutes.
  */
-#include "base/level.h"
 #include "base/limits.h"
 #include "sim/plans/plan.h"
 
@@ -44,7 +43,6 @@ static void pick_faulty(struct plan *plan, struct prng *p)
         plan->workload.has_full_disks = true;
     } else if (prng_chance(p, 150)) {
         o->older_build_per_mille = 300;
-        o->older_level = LEVEL_ZOOKEEPER - 1;
         plan->faults.weight[SIM_FAULT_KILL_ALL] += 12;
     }
 }
