@@ -7,6 +7,7 @@
 #include "program/backup/frames.h"
 #include "program/backup/timeline.h"
 #include "program/backup/timestamp.h"
+#include "sim/machine/backup_directory.h"
 
 #define CUTS_MAX 8u
 #define TEXT_BYTES_MAX 64u

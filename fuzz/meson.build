@@ -34,7 +34,11 @@ fuzz_targets = {
     'zookeeper': 'node',
 }
 fake_world = files('../tests/unit/fake_env.c', '../tests/unit/fake_net.c')
-fuzz_helpers = {'clients': fake_world, 'zookeeper': fake_world}
+fuzz_helpers = {
+    'clients': fake_world,
+    'deltas': files('../sim/machine/backup_directory.c'),
+    'zookeeper': fake_world,
+}
 
 # Only a build of nothing else has coverage marks. Other builds only replay the corpora.
 fuzzers = []

@@ -149,6 +149,7 @@ sim_lib = static_library(
         'faults/splits.c',
         'faults/transactions.c',
         'faults/txn_phases.c',
+        'machine/backup_directory.c',
         'machine/lag.c',
         'machine/work.c',
         'plans/backlog.c',

@@ -348,6 +348,8 @@ unit_link_args = {
     'ring_ketama': ['-lmemcached'],
 }
 
+unit_helpers = {'backup_timeline': files('../../sim/machine/backup_directory.c')}
+
 # Optimizing a test takes longer than running it, except for these, which compute much themselves.
 optimized_tests = [
     'adapters_uv_io',
@@ -376,6 +378,7 @@ foreach folder, files : unit_tests
         unit_programs += executable(
             'test_' + name,
             folder / 'test_' + file + '.c',
+            unit_helpers.get(name, []),
             include_directories: [root_inc, include_directories('.')],
             dependencies: [get_variable(room + '_dep'), m_dep],
             link_args: fast_linker + unit_link_args.get(name, []),

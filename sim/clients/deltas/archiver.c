@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "sim/checkers/znodes/images.h"
 #include "sim/clients/deltas/churn.h"
+#include "sim/machine/backup_directory.h"
 
 #define EVERY_MS_MIN 150u
 #define EVERY_MS_MAX 700u

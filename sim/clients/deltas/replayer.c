@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "program/backup/replay/replay.h"
 #include "sim/checkers/znodes/images.h"
+#include "sim/machine/backup_directory.h"
 
 #define GAP_US_MAX (300 * MS_US)
 #define POLL_US (50 * MS_US)

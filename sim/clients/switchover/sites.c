@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "program/backup/follow.h"
 #include "program/backup/replay/replay.h"
+#include "sim/machine/backup_directory.h"
 
 #define EVERY_MS_MIN 1000u
 #define EVERY_MS_MAX 6000u

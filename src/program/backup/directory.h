@@ -69,10 +69,4 @@ MUST_CHECK enum status backup_directory_list(struct backup_directory *d,
                                              struct error *error);
 void backup_listing_deinit(struct backup_listing *listing);
 
-/* Returns a directory in memory. Destroying it also ends its open sinks and sources. */
-struct backup_directory *backup_memory_directory_create(const char *name);
-void backup_memory_directory_destroy(struct backup_directory *d);
-/* Returns the bytes of one of its files, for a test to damage, or NULL. */
-struct buf *backup_memory_directory_bytes(struct backup_directory *d, const char *name);
-
 #endif

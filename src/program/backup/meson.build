@@ -6,7 +6,6 @@ backup_lib = static_library(
         'changed.c',
         'delta.c',
         'directory.c',
-        'directory_memory.c',
         'feed.c',
         'flatten.c',
         'flush.c',

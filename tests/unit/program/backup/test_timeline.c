@@ -1,6 +1,7 @@
 #include "files.h"
 #include "program/backup/merge.h"
 #include "program/backup/timeline.h"
+#include "sim/machine/backup_directory.h"
 
 static struct timeline t;
 

@@ -1,7 +1,8 @@
 /* The directory of the simulator, the fuzzer and the tests. */
+#include "sim/machine/backup_directory.h"
+
 #include "base/list.h"
 #include "base/mem.h"
-#include "program/backup/directory.h"
 
 struct file {
     struct list link; /* in memory.files */
