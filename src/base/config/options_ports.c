@@ -172,7 +172,7 @@ static int count_uses(const struct options *o, const char *address)
     return count;
 }
 
-static bool is_password_given(const struct options *o)
+bool options_has_password(const struct options *o)
 {
     return o->requirepass[0] != '\0' || o->requirepass_file != NULL;
 }
@@ -212,13 +212,13 @@ enum status options_check_http(const struct options *o, struct error *error)
                               "--http %s: that port is for clients or peers; take another",
                               o->http);
     }
-    if (o->insecure || !is_exposed(o->http) || (is_password_given(o) && o->tls_port != 0)) {
+    if (o->insecure || !is_exposed(o->http) || (options_has_password(o) && o->tls_port != 0)) {
         return STATUS_OK;
     }
     return options_refuse(error,
                           "--http %s: beyond loopback this node needs %s%sor else --insecure",
                           o->http,
-                          is_password_given(o) ? "" : "a password (--requirepass-file), ",
+                          options_has_password(o) ? "" : "a password (--requirepass-file), ",
                           o->tls_port != 0 ? "" : "TLS (--tls-port), ");
 }
 
@@ -232,7 +232,7 @@ static enum status check_guards(const struct options *o,
     if (o->insecure || address == NULL) {
         return STATUS_OK;
     }
-    bool has_password = is_password_given(o);
+    bool has_password = options_has_password(o);
     bool has_plain_peers = o->peer_listen[0] != '\0' && tls_settings_cluster(&o->tls) != TLS_YES;
     if (has_password && !is_plain && !has_plain_peers) {
         return STATUS_OK;

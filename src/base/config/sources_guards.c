@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/config/foreign.h"
+#include "base/config/options_ports.h"
 #include "base/config/sources_internal.h"
 
 struct guard {
@@ -193,11 +194,6 @@ static void judge_replication(struct sources *s, const struct directive *d)
     }
 }
 
-static bool has_password(const struct options *o)
-{
-    return o->requirepass[0] != '\0' || o->requirepass_file != NULL;
-}
-
 /* Replaces the wildcards of `bind` with loopback. Returns false if it has none. */
 static bool confine_to_loopback(struct sources *s)
 {
@@ -226,7 +222,7 @@ static bool confine_to_loopback(struct sources *s)
 static void judge_protection(struct sources *s, const struct directive *d)
 {
     if (strcasecmp(d->value, "yes") == 0 && s->is_bound && !s->options->insecure &&
-        !has_password(s->options) && confine_to_loopback(s)) {
+        !options_has_password(s->options) && confine_to_loopback(s)) {
         warn(s, "%s keeps bind to loopback, since there is no password", d->name);
     } else {
         warn(s, "%s has no effect: %s", d->name, foreign_find(d->name)->reason);
@@ -239,7 +235,7 @@ static void judge_protection(struct sources *s, const struct directive *d)
  */
 static void judge_empty_password(struct sources *s, bool is_meant_open)
 {
-    if (is_meant_open || !s->options->insecure || has_password(s->options)) {
+    if (is_meant_open || !s->options->insecure || options_has_password(s->options)) {
         warn(s, "requirepass has no effect: it is empty");
     } else {
         refuse(s, "requirepass is empty; give a password, or remove the line to have none");

@@ -2,7 +2,7 @@
 
 #include "base/numbers.h"
 
-/* The program, its threads and the allocator's holes leave requests nothing of this much. */
+/* Code, stacks and fragmentation take this much. Limits on requests are shares of the rest. */
 #define FIXED_BYTES ((uint64_t)128 * MIB)
 /* A request is in memory several times, and each gateway may send one at the same moment. */
 #define REQUEST_PART 14u

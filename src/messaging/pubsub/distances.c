@@ -20,6 +20,11 @@ static bool is_majority_within(const struct pubsub *p, uint32_t round_trip_ms)
     return pubsub_is_majority(p, within);
 }
 
+bool pubsub_has_majority(const struct pubsub *p)
+{
+    return is_majority_within(p, UINT32_MAX);
+}
+
 /* Finds the round trip to the nearest majority by bisection. Without one it is the longest. */
 static uint32_t majority_ms(const struct pubsub *p, uint32_t longest_ms)
 {

@@ -38,17 +38,6 @@ void pubsub_count_node(struct pubsub *p, uint32_t node, bool is_counted)
     p->counted += l->is_counted ? 1 : 0;
 }
 
-bool pubsub_has_majority(const struct pubsub *p)
-{
-    struct quorum linked = {0};
-    for (const struct link *l = p->links; l < p->links + p->link_count; l++) {
-        if (l->linked != NULL) {
-            quorum_add(&linked, l);
-        }
-    }
-    return pubsub_is_majority(p, linked);
-}
-
 void pubsub_publish(struct pubsub *p, struct topic_name channel, struct bytes text)
 {
     struct pubsub_record message = {.type = PUBSUB_MESSAGE, .topic = channel, .text = text};

@@ -13,15 +13,10 @@
 #define URGENT_BYTES_MAX (64u * KIB)
 #define URGENT_BYTES_MIN (1u * KIB)
 
-static const struct proposal *proposal_at(struct list *link)
-{
-    return container_of(link, struct proposal, link);
-}
-
 /* Counts the coordination commands from this proposed entry on. */
 static uint64_t bytes_since(const struct proposals *all, struct list *link)
 {
-    return link != &all->proposed ? all->lane_bytes - proposal_at(link)->lane_offset : 0;
+    return link != &all->proposed ? all->lane_bytes - proposal_of(link)->lane_offset : 0;
 }
 
 /* Writes to the same znode take no more memory in the runahead, but they do in the log. */
@@ -41,7 +36,7 @@ static bool has_much_to_run(const struct shard *s)
         return false;
     }
     uint64_t coordinated = shard_coordinated_proposal(s);
-    for (struct list *at = all->proposed.prev; proposal_at(at)->number > coordinated;
+    for (struct list *at = all->proposed.prev; proposal_of(at)->number > coordinated;
          at = at->prev) {
         if (bytes_since(all, at) >= most) {
             return true;

@@ -4,11 +4,6 @@
 #include "base/mem.h"
 #include "shard/txn/internal.h"
 
-static struct proposal *proposal_of(struct list *link)
-{
-    return container_of(link, struct proposal, link);
-}
-
 /* Releases the entry's bytes once the replica has them or the proposal has failed. */
 static void forget_bytes(struct proposal *p)
 {

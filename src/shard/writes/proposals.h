@@ -42,6 +42,11 @@ struct proposal {
     uint64_t lane_offset;
 };
 
+static inline struct proposal *proposal_of(struct list *link)
+{
+    return container_of(link, struct proposal, link);
+}
+
 struct proposals {
     struct list gathered;    /* struct proposal; the last one is still filling */
     struct list proposed;    /* struct proposal, in index order */

@@ -358,23 +358,12 @@ static enum status on_ancestor(void *ctx, const struct walked *node)
 
 /* ---- the whole ------------------------------------------------------------------------------- */
 
-static enum status read_report(struct client_link *link, struct loading_report *out_of_tree)
-{
-    struct client_reply reply = {0};
-    enum status s = client_call(link, &reply, NULL, "LOAD STATE");
-    struct decoder d = decoder_of(reply.value.text);
-    for (unsigned group = 0; group <= ZK_GROUP && s == STATUS_OK; group++) {
-        loading_report_decode(&d, out_of_tree);
-    }
-    return s;
-}
-
 /* Otherwise the import would fail only after it has closed the tree, or flushed it. */
 static enum status check_sasl_level(void *context)
 {
     struct client_link *link = context;
     struct loading_report report = {0};
-    enum status s = read_report(link, &report);
+    enum status s = tree_report_read(link, &report);
     if (s == STATUS_OK && report.level < LEVEL_SASL) {
         return error_set(&link->error,
                          STATUS_INVALID,
@@ -555,7 +544,7 @@ enum status import_znodes_abort(struct client_link *link)
 {
     struct loading_report report = {0};
     /* A cluster without a tree may not know the step. */
-    enum status s = read_report(link, &report);
+    enum status s = tree_report_read(link, &report);
     if (report.keys[DATABASE_ZNODES] > 0) {
         s = ask(link, &(struct znode_step){ZNODE_STEP_ABORT, .run = 1});
     } else if (s == STATUS_OK) {

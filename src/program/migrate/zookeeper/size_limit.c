@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "base/level.h"
-#include "model/format/loading.h"
 #include "model/format/zk_message.h"
 #include "model/znode/import.h"
 
@@ -25,33 +24,31 @@ static enum status ask_option(struct client_link *link, int64_t *inout_bytes)
     return is_good ? s : client_refuse_reply(link);
 }
 
-static enum status ask_level(struct client_link *link, unsigned *out_level)
+enum status tree_report_read(struct client_link *link, struct loading_report *out_of_tree)
 {
     struct client_reply reply = {0};
-    struct loading_report report = {0};
     enum status s = client_call(link, &reply, NULL, "LOAD STATE");
     struct decoder d = decoder_of(reply.value.text);
     for (unsigned group = 0; group <= ZK_GROUP && s == STATUS_OK; group++) {
-        loading_report_decode(&d, &report);
+        loading_report_decode(&d, out_of_tree);
     }
-    *out_level = report.level;
     return s;
 }
 
 enum status size_limit_learn(struct size_limit *l, struct client_link *link)
 {
     int64_t bytes = 0;
-    unsigned level = 0;
+    struct loading_report report = {0};
     *l = (struct size_limit){.bytes = LIMIT_ZNODE_REQUEST_BYTES};
     enum status s = ask_option(link, &bytes);
     bool is_raised = s == STATUS_OK && bytes > LIMIT_ZNODE_REQUEST_BYTES;
-    s = is_raised ? ask_level(link, &level) : s;
+    s = is_raised ? tree_report_read(link, &report) : s;
     if (s == STATUS_INVALID) {
         /* A user who may not ask can still import all that the default allows. */
         l->advice = "to learn --zookeeper-max-buffer, the user needs CONFIG GET and DOUGONG LOAD";
         return STATUS_OK;
     }
-    if (is_raised && level < LEVEL_LARGE_ZNODES) {
+    if (is_raised && report.level < LEVEL_LARGE_ZNODES) {
         l->advice = "--zookeeper-max-buffer counts once all nodes are upgraded";
     } else if (is_raised) {
         l->bytes = MIN((size_t)bytes, DATA_BYTES_MAX);
