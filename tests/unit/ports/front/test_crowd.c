@@ -72,7 +72,7 @@ static void add_devices(unsigned count, bool subscribes)
                                        .conn_resume = on_pause_or_resume,
                                        .conn_close = on_close};
     static struct env sockets = {.ops = &ops};
-    struct env_listener *port = &s.front.listeners[0].port;
+    struct env_listener *port = &s.front.listeners[LISTEN_PLAIN][0].port;
     for (; count > 0; count--) {
         char text[64];
         struct device *d = &devices[device_count++];
