@@ -1,6 +1,7 @@
 /* These settings live only in the memory of the nodes, so they can change in an outage (CONN-4). */
 #include <inttypes.h>
 
+#include "base/level.h"
 #include "gateway/settings/settings.h"
 #include "security/audit/log.h"
 
@@ -16,6 +17,12 @@ static uint64_t configured(const struct remembered *m, const struct setting *s)
     uint64_t value = 0;
     memcpy(&value, (const uint8_t *)&m->configured + s->offset, sizeof value);
     return value;
+}
+
+/* Older builds call the default their option for maxclients, so no edit of it can be seen yet. */
+static bool hides_option(const struct remembered *m, const struct setting *s)
+{
+    return *m->level < LEVEL_SETTING_ORIGINS && s->offset == offsetof(struct settings, max_clients);
 }
 
 /* An option counts as edited if it differs from that of the node which took the CONFIG SET. */
@@ -54,7 +61,8 @@ void remembered_append(const struct remembered *m, struct buf *out)
             buf_append_sized(out, bytes_of_text(s->setting->name));
             buf_append_sized(out, buf_bytes(&s->text));
             buf_append_u64(out, s->version);
-            buf_append_u64(out, s->configured);
+            buf_append_u64(out,
+                           hides_option(m, s->setting) ? LIMIT_DEFAULT_CONNECTIONS : s->configured);
             buf_append_u64(out, (uint64_t)(now_ms(m) - s->set_ms));
         }
     }
@@ -99,6 +107,8 @@ uint64_t remembered_take(struct remembered *m, struct decoder *d)
     if (d->has_failed || shared == NULL || text.size == 0 || heard.version <= shared->version) {
         return 0;
     }
+    heard.configured =
+        hides_option(m, heard.setting) ? configured(m, heard.setting) : heard.configured;
     heard.set_ms = now_ms(m) - (int64_t)age_ms;
     buf_append_bytes(&heard.text, text);
     buf_deinit(&shared->text);

@@ -73,6 +73,7 @@ struct shared_setting {
 struct remembered {
     struct env *env;
     const struct command_admin *admin;
+    const unsigned *level; /* that all nodes have confirmed */
     uint64_t started_us;
     struct settings configured; /* as they were at the start */
     struct shared_setting shared[sizeof(struct settings) / sizeof(int64_t)]; /* by field */

@@ -185,7 +185,7 @@ def test_settings_of_tls_last_until_a_restart() -> None:
 
 @long(*SOURCES)
 def test_settings_pass_between_builds_and_outlast_the_upgrade() -> None:
-    names = [EVENTS, "timeout", "maxmemory", "history-time"]
+    names = [EVENTS, "timeout", "maxclients", "maxmemory", "history-time"]
     cluster = Configured(values(FIRST, names), binary_of(VERSION_0_3))
     new, old, _ = cluster.nodes
     config_set(old, values(SET, names))

@@ -200,6 +200,7 @@ void server_remote_init(struct server *s)
     s->remote = mem_alloc_zero(sizeof *s->remote);
     s->remote->server = s;
     s->remembered = (struct remembered){s->env, s->facts.admin, .started_us = s->started_us};
+    s->remembered.level = &s->level;
     s->remembered.configured = *server_settings(s);
     channel_init(&s->remote->channel, s->options.cluster.channels, &protocol);
     relay_serve(&s->clients);
