@@ -8,9 +8,9 @@
 #include "program/verbs/show.h"
 
 #define LOOK_MS 200u
-/* A node whose copies cannot move gets so long to hand over the groups that it leads. */
+/* A node whose copies cannot move gets this many ms to hand over the groups that it leads. */
 #define HAND_OVER_MS 10000u
-/* A node that is still up after so long is only cut off from the one that is asked. */
+/* A node that is still up after this many ms is only cut off from the one that is asked. */
 #define DOWN_MS_MAX 15000u
 #define PROGRESS_EVERY_MS 1000u
 #define LINE_BYTES 400u
