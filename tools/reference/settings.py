@@ -24,6 +24,10 @@ them too. Of a `CONFIG SET` and a start with an edited value, the later wins:
 
 Such a change also reaches the nodes that restart or join later. A client's [scope](admin-commands.md#client-scope)
 is usually the whole cluster. The settings that a restore or a standby brings count as a `CONFIG SET`.
+
+A node without the line `notify-keyspace-events`, or with the default of `maxclients`, takes that setting from the
+cluster. To turn events off, write `notify-keyspace-events ""`. Beside nodes of 0.3.0, an edit of these two does not
+win.
 """
 
 REMARKS = """

@@ -19,10 +19,19 @@ static uint64_t configured(const struct remembered *m, const struct setting *s)
     return value;
 }
 
-/* Older builds call the default their option for maxclients, so no edit of it can be seen yet. */
-static bool hides_option(const struct remembered *m, const struct setting *s)
+/* Older builds call the default their option for maxclients, so they show no edit of it. */
+static bool hides_option(unsigned peer_level, const struct setting *s)
 {
-    return *m->level < LEVEL_SETTING_ORIGINS && s->offset == offsetof(struct settings, max_clients);
+    return peer_level < LEVEL_SETTING_ORIGINS &&
+           s->offset == offsetof(struct settings, max_clients);
+}
+
+/* A node that joins without these two options must neither lose events nor refuse clients. */
+static bool follows_cluster(const struct remembered *m, const struct setting *s)
+{
+    return s->offset == offsetof(struct settings, max_clients)
+               ? configured(m, s) == LIMIT_DEFAULT_CONNECTIONS
+               : s->goes_by_pubsub && !m->configured.has_event_flags;
 }
 
 /* An option counts as edited if it differs from that of the node which took the CONFIG SET. */
@@ -30,7 +39,7 @@ static bool is_overridden(const struct remembered *m, const struct shared_settin
 {
     const struct setting *s = change->setting;
     if (change->set_ms >= (int64_t)(m->started_us / MS_US) ||
-        change->configured == configured(m, s)) {
+        change->configured == configured(m, s) || follows_cluster(m, s)) {
         return false;
     }
     env_log(m->env, ENV_LEVEL_INFO, "this node's own %s holds, not an earlier CONFIG SET", s->name);
@@ -46,13 +55,14 @@ struct shared_setting *remembered_find(struct remembered *m, const struct settin
 void remembered_note(struct remembered *m, const struct setting *s, uint64_t version)
 {
     struct shared_setting *shared = remembered_find(m, s);
+    ensure(shared != NULL);
     buf_deinit(&shared->text);
     *shared = (struct shared_setting){s, version, now_ms(m), .configured = configured(m, s)};
     buf_init(&shared->text, TEXT_BYTES_MAX);
     setting_show(s, m->admin, &shared->text);
 }
 
-void remembered_append(const struct remembered *m, struct buf *out)
+void remembered_append(const struct remembered *m, unsigned peer_level, struct buf *out)
 {
     for (size_t i = 0; i < COUNT_OF(m->shared); i++) {
         const struct shared_setting *s = &m->shared[i];
@@ -62,7 +72,8 @@ void remembered_append(const struct remembered *m, struct buf *out)
             buf_append_sized(out, buf_bytes(&s->text));
             buf_append_u64(out, s->version);
             buf_append_u64(out,
-                           hides_option(m, s->setting) ? LIMIT_DEFAULT_CONNECTIONS : s->configured);
+                           hides_option(peer_level, s->setting) ? LIMIT_DEFAULT_CONNECTIONS
+                                                                : s->configured);
             buf_append_u64(out, (uint64_t)(now_ms(m) - s->set_ms));
         }
     }
@@ -93,7 +104,7 @@ static void apply(const struct remembered *m, struct shared_setting *shared)
 }
 
 /* A name that only a newer build knows is skipped. */
-uint64_t remembered_take(struct remembered *m, struct decoder *d)
+uint64_t remembered_take(struct remembered *m, unsigned peer_level, struct decoder *d)
 {
     struct shared_setting heard = {.setting = setting_find(decode_sized(d)),
                                    .text = buf_empty(TEXT_BYTES_MAX)};
@@ -108,7 +119,7 @@ uint64_t remembered_take(struct remembered *m, struct decoder *d)
         return 0;
     }
     heard.configured =
-        hides_option(m, heard.setting) ? configured(m, heard.setting) : heard.configured;
+        hides_option(peer_level, heard.setting) ? configured(m, heard.setting) : heard.configured;
     heard.set_ms = now_ms(m) - (int64_t)age_ms;
     buf_append_bytes(&heard.text, text);
     buf_deinit(&shared->text);

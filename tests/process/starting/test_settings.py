@@ -147,6 +147,21 @@ def test_only_stored_settings_outlast_all_nodes() -> None:
     wait_shown(cluster.nodes[1:], values(FIRST, names) | stored, "after all were down")
 
 
+@long(*SOURCES)
+def test_a_node_that_joins_without_a_file_follows_and_undoes_nothing() -> None:
+    names = [EVENTS, "maxclients"]
+    cluster = Configured(values(FIRST, names))
+    config_set(cluster.nodes[0], values(SET, names))
+    guest = cluster.guest(cluster.nodes[0].peer())
+    guest.options = []
+    guest.start()
+    wait_shown([guest], values(SET, names), "on the new node")
+    cluster.roll(values(SET, names), "after a restart without an edit")
+    edited = values(EDITED, names) | {EVENTS: ""}
+    cluster.edit(edited)
+    cluster.roll(edited, "after an edit", slice(3))
+
+
 def tls_values(step: int) -> Values:
     """Each step has its own copy of the files, and its own passphrase."""
     own = Path(shutil.copytree(folder(), Path(temp_dir(), "tls")))
