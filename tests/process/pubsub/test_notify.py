@@ -442,9 +442,8 @@ def test_tracking() -> None:
 # ---- gaps
 
 
-def check_restarts_are_no_gap(cluster: Cluster) -> None:
-    node, writer = cluster.nodes[0], Connection(cluster.nodes[0].port)
-    cache, listener = Cache(node), subscriber(node)
+def check_restarts_are_no_gap(cluster: Cluster, cache: Cache, listener: Connection) -> None:
+    writer = Connection(cluster.nodes[0].port)
 
     def check_writes_are_heard(name: str) -> None:
         keys, fences = keys_of(cluster, name), keys_of(cluster, f"after {name}")
@@ -471,8 +470,9 @@ def test_only_a_gap_is_told_and_the_setting_outlasts_a_restart() -> None:
     node = cluster.nodes[0]
     Connection(node.port).call("CONFIG", "SET", "notify-keyspace-events", "KEA")
     wait_for_setting(cluster, b"AKE")
-    check_restarts_are_no_gap(cluster)
+    # These stay, because a new feed could begin at a source that still applies earlier writes.
     cache, listener = Cache(node), subscriber(node)
+    check_restarts_are_no_gap(cluster, cache, listener)
     # Node 1 lacks a replica of some group, so two of these are its sources.
     for other in cluster.nodes[1:]:
         other.kill()

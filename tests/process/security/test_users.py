@@ -2,6 +2,7 @@
 """Users belong to the cluster: changes, restarts, failures and --requirepass (ACL-2 to ACL-5)."""
 
 import concurrent.futures
+import contextlib
 import signal
 import subprocess
 import time
@@ -273,8 +274,18 @@ def test_the_death_of_the_leader_costs_no_errors() -> None:
 def test_restarts() -> None:
     cluster, admin = with_user(IMPATIENT)
     protect(admin)
-    cluster.kill_all()
     first = cluster.nodes[0]
+    # A node saves its last known users in the background, and earlier ones let `default` observe.
+    with log_in(first, "app secret") as client:
+        ok(client, "ACL SETUSER newest")
+
+    def has_saved() -> bool:
+        with contextlib.suppress(FileNotFoundError):
+            return b"newest" in Path(first.data, "users.last").read_bytes()
+        return False
+
+    wait_until(has_saved, 30, "the last known users")
+    cluster.kill_all()
     launch(first)
     lines = [
         "PING",
