@@ -71,7 +71,7 @@ def test_info_of_some_sections():
         every = fields(client, "everything")["#"]
         check_eq(
             sorted(every),
-            sorted([*usual, "Stages", "Commandstats", "Latencystats", "Zookeeper"]),
+            sorted([*usual, "Stages", "Holds", "Commandstats", "Latencystats", "Zookeeper"]),
             "titles of everything",
         )
         check_eq(len(set(every)), len(every), "titles that stand once")

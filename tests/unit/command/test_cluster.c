@@ -10,12 +10,14 @@
 #define REPLY_BYTES_MAX 4096u
 
 #define HELP                                                                                       \
-    "*63\r\n"                                                                                      \
+    "*65\r\n"                                                                                      \
     "+DOUGONG <subcommand> [<arg> [value] [opt] ...]. Subcommands are:\r\n"                        \
     "+STATUS\r\n"                                                                                  \
     "+    Return who this node is, and whether the cluster is healthy.\r\n"                        \
     "+DOCTOR\r\n"                                                                                  \
     "+    Ask all nodes, and return what is wrong, why, and what mends it.\r\n"                    \
+    "+HOLDS\r\n"                                                                                   \
+    "+    Ask all nodes how often writes have waited, and for what.\r\n"                           \
     "+HEALTH\r\n"                                                                                  \
     "+    Return the nodes' health reports in binary, for `dougong doctor`.\r\n"                   \
     "+NODES\r\n"                                                                                   \

@@ -12,7 +12,7 @@
 static void check_family(const char *family, const char *recorded)
 {
     static char script[SCRIPT_BYTES_MAX];
-    FILE *file = fopen(TESTS_DIR "/unit/sandbox/lib_calls.lua", "r");
+    FILE *file = fopen(TESTS_DIR "/unit/command/sandbox/lib_calls.lua", "r");
     ensure(file != NULL);
     size_t size = fread(script, 1, sizeof script, file);
     CHECK(fclose(file) == 0 && size < sizeof script);

@@ -351,8 +351,11 @@ TEST(a_report_may_grow_but_not_be_cut_or_name_any_node)
     buf_append_sized(&report, buf_bytes(&record));
     buf_deinit(&record);
     buf_append_sized(&report, bytes_of_text("user"));
+    CHECK(health_read(buf_bytes(&report), &h) == STATUS_OK && !h.has_holds && h.holds[0] == 0);
+    buf_append_u32(&report, sizeof(uint64_t));
+    buf_append_u64(&report, 7);
     buf_append_text(&report, "a section of a later build");
-    CHECK(health_read(buf_bytes(&report), &h) == STATUS_OK);
+    CHECK(health_read(buf_bytes(&report), &h) == STATUS_OK && h.holds[0] == 7 && h.holds[1] == 0);
     CHECK_EQ(h.figures[HEALTH_READS], HEALTH_FIGURE_MAX);
     CHECK(health_peer(&h, NODES).is_heard && !health_peer(&h, NODES + 1).is_heard);
     buf_clear(&report, 0);
