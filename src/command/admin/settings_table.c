@@ -330,10 +330,13 @@ void setting_show(const struct setting *s, const struct command_admin *admin, st
     } else if (s->change == SETTING_TLS) {
         buf_append_text(out, tls_settings_show(admin->tls, s->tls));
     } else if (s->source == SETTING_FROM_HOSTS) {
+        ensure(admin->listen != NULL);
         append_hosts(listen_either(admin->listen, s->number), out);
     } else if (s->source == SETTING_FROM_PORT) {
+        ensure(admin->listen != NULL);
         setting_append_port(admin->listen->at[s->number][0], out);
     } else if (s->source == SETTING_FROM_OPTION) {
+        ensure(admin->config != NULL);
         const void *option = (const uint8_t *)admin->config + s->number;
         buf_printf(out, "%" PRIu32, *(const uint32_t *)option);
     } else if (s->value == NULL) {
