@@ -409,9 +409,19 @@ static void tick_elsewhere(struct notify *n, struct feed *f)
     }
 }
 
+/* A feed that began at a source even further behind than the replica here could stall with it. */
+static bool would_begin_behind(const struct notify *n,
+                               const struct feed *f,
+                               const struct message *m)
+{
+    return m->type == FEED_PROGRESS && f->is_here && !f->is_started &&
+           m->applied < n->options.look(n->options.owner, group_of(n, f)).applied;
+}
+
 static void take_answer(struct notify *n, struct feed *f, struct source *s, const struct message *m)
 {
-    if (m->type == FEED_END || s->has_progress != (m->type == FEED_PROGRESS)) {
+    if (m->type == FEED_END || s->has_progress != (m->type == FEED_PROGRESS) ||
+        would_begin_behind(n, f, m)) {
         leave_source(n, f, s);
         f->failures++;
     } else if (m->type == FEED_PROGRESS) {
