@@ -114,12 +114,12 @@ enum level {
     LEVEL_BUDGETS = 24, /* An entry may limit the memory that each of its commands takes. */
     /* A cluster can be demoted to the standby of its own standby. */
     LEVEL_SWITCHOVER = 25,
-    LEVEL_CHECKED_LOADS = 25,   /* A cluster stays closed from a flush to the load that follows. */
-    LEVEL_STANDBY_READS = 25,   /* A standby serves reads while it applies a large delta. */
-    LEVEL_SHARED_HISTORY = 25,  /* A busy group may use the history-size that others leave. */
-    LEVEL_FEED_SCOPES = 25,     /* A position of the change feed names its reader's rights. */
-    LEVEL_HOLDS = 25,           /* Health reports count why writes have waited. */
-    LEVEL_SETTING_ORIGINS = 25, /* An edited file wins over earlier flags of keyspace events. */
+    LEVEL_CHECKED_LOADS = 25,  /* A cluster stays closed from a flush to the load that follows. */
+    LEVEL_STANDBY_READS = 25,  /* A standby serves reads while it applies a large delta. */
+    LEVEL_SHARED_HISTORY = 25, /* A busy group may use the history-size that others leave. */
+    LEVEL_FEED_SCOPES = 25,    /* A position of the change feed names its reader's rights. */
+    LEVEL_HOLDS = 25,          /* Health reports count why writes have waited. */
+    LEVEL_OPTION_EDITS = 25,   /* DIR/node notes edits, and keyspace events' flags have an age. */
     LEVEL_NEWEST = LEVEL_SWITCHOVER,
 };
 

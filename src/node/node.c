@@ -404,10 +404,23 @@ enum status node_replay(struct node *node, struct error *error)
     return node_open_log(node, error);
 }
 
+/* Two defaults follow from the memory and the request timeout. A change of those is no edit. */
+static void note_options(struct node *node)
+{
+    const struct node_options *o = &node->options;
+    struct identity *identity = &node->cluster.identity;
+    struct settings given = node->settings;
+    bool is_unlimited = o->is_script_time_given && o->config.script_time_ms == 0;
+    given.script_time_ms = is_unlimited ? UINT64_MAX : o->config.script_time_ms;
+    given.max_clients = o->is_max_clients_given ? o->config.max_clients : 0;
+    option_edits_note(&identity->edits, &given, !identity->has_log, node->env);
+}
+
 static enum status open_all(struct node *node, struct error *error)
 {
     enum status s = node_replay(node, error);
     if (s == STATUS_OK) {
+        note_options(node);
         s = cluster_raise_start_number(&node->cluster, error);
     }
     if (s != STATUS_OK) {

@@ -150,6 +150,7 @@ struct server_cluster node_server_cluster(struct node *node)
         .node = node->cluster.identity.number,
         .start_number = node->cluster.identity.start_number,
         .channels = &node->channels,
+        .edits = &node->cluster.identity.edits,
         .is_member = is_member,
         .is_sibling = is_sibling,
         .is_upgraded = is_upgraded,

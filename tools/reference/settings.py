@@ -19,15 +19,11 @@ them too. Of a `CONFIG SET` and a start with an edited value, the later wins:
 
 | If a change lasts | a value counts as edited if | and then holds for |
 |---|---|---|
-| while one of the nodes runs | the node that took the command had started with another | the restarted node |
-| for good | this node had another at its last start; a password, if it is new to the cluster | all nodes |
+| while one of the nodes runs | this node had another at its last start | the restarted node |
+| for good | the same; a password, if it is new to the cluster | all nodes |
 
 Such a change also reaches the nodes that restart or join later. A client's [scope](admin-commands.md#client-scope)
 is usually the whole cluster. The settings that a restore or a standby brings count as a `CONFIG SET`.
-
-A node without the line `notify-keyspace-events`, or with the default of `maxclients`, takes that setting from the
-cluster. To turn events off, write `notify-keyspace-events ""`. Beside nodes of 0.3.0, an edit of these two does not
-win.
 """
 
 REMARKS = """
@@ -35,8 +31,8 @@ REMARKS = """
 - Of `client-output-buffer-limit`, you can change the hard limit of `pubsub`, up to 128 MiB, as in `"pubsub 64mb 0 0"`.
 - Only a restart can weaken `tls-cluster`.
 - `requirepass` must be set by itself and outside `MULTI`.
-- An edit of `notify-keyspace-events` replaces a `CONFIG SET` only if you make it after all nodes have been upgraded
-  from 0.3.0.
+- Until all nodes have been upgraded from 0.3.0, a value that does not last for good counts as edited if the node that
+  took the command had started with another. Edit `maxclients` and `notify-keyspace-events` after the upgrade.
 """
 
 THRESHOLDS = """

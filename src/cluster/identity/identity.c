@@ -11,7 +11,7 @@
 #include "planning/placement/planner.h"
 #include "planning/placement/words.h"
 
-#define READ_BYTES 8192u /* enough for the longest list and all other fields but the map */
+#define READ_BYTES 16384u /* enough for the longest list and all other fields but the map */
 #define FILE_BYTES_MAX (READ_BYTES + MAP_TEXT_BYTES_MAX)
 #define NO_LIST "-"
 #define JOINED "joined"
@@ -90,6 +90,14 @@ static void print_lineage(const struct identity *identity, struct buf *out)
     }
 }
 
+static void print_edits(const struct option_edits *edits, struct buf *out)
+{
+    buf_printf(out, "options %" PRIu64 "\n", edits->known_from_ms);
+    for (const struct option_edit *e = edits->all; e < edits->all + edits->count; e++) {
+        buf_printf(out, "option %s %" PRIu64 " %" PRIu64 "\n", e->name, e->value, e->edited_ms);
+    }
+}
+
 static void print_key(const struct identity *identity, struct buf *out)
 {
     const struct data_key *k = &identity->data_key;
@@ -130,6 +138,9 @@ static void print(const struct identity *identity, unsigned format, struct buf *
         if (identity->is_lost[n - 1]) {
             buf_printf(out, "lost %" PRIu32 "\n", n);
         }
+    }
+    if (identity->level >= LEVEL_OPTION_EDITS && identity->edits.are_noted) {
+        print_edits(&identity->edits, out);
     }
     if (identity->map != NULL) {
         map_print(identity->map, out);
@@ -176,11 +187,29 @@ static struct bytes *after(const char *name, struct bytes *rest)
 }
 
 /* The text ends with a NUL, so strtoull stays inside it. */
+static uint64_t take_u64(struct bytes *rest)
+{
+    return strtoull((const char *)words_take(rest).data, NULL, 10);
+}
+
 static void take_start(struct bytes *rest, struct lineage_start *out)
 {
     out->number = words_take_number(rest, 0, UINT32_MAX);
-    out->stamp = strtoull((const char *)words_take(rest).data, NULL, 10);
-    out->batch = strtoull((const char *)words_take(rest).data, NULL, 10);
+    out->stamp = take_u64(rest);
+    out->batch = take_u64(rest);
+}
+
+static void take_edits(struct bytes *rest, struct option_edits *out)
+{
+    out->are_noted = words_take_if(rest, "options");
+    out->known_from_ms = out->are_noted ? take_u64(rest) : 0;
+    while (out->count < OPTION_EDITS_MAX && words_take_if(rest, "option")) {
+        struct option_edit *e = &out->all[out->count++];
+        struct bytes name = words_take(rest);
+        memcpy(e->name, name.data, MIN(name.size, sizeof e->name - 1));
+        e->value = take_u64(rest);
+        e->edited_ms = take_u64(rest);
+    }
 }
 
 static void take_lineage(struct bytes *rest, struct identity *out)
@@ -238,6 +267,7 @@ static bool take_identity(struct bytes rest, unsigned format, struct identity *o
     while (out->level >= LEVEL_HOSTS && words_take_if(&rest, "lost")) {
         out->is_lost[words_take_number(&rest, 1, LIMIT_NODES) - 1] = true;
     }
+    take_edits(&rest, &out->edits);
     const char *map = (const char *)rest.data;
     const char *end = strstr(map, out->data_key.is_set ? "\nkey " : "\nchecksum ");
     out->map = end != NULL ? map_parse(bytes_of(map, (size_t)(end + 1 - map))) : NULL;

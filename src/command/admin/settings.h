@@ -47,7 +47,6 @@ struct settings {
     uint32_t zookeeper_max_buffer; /* fixed at the start */
     uint32_t io_threads;           /* those beside the loop; fixed at the start */
     bool is_expiring;              /* background expiry is on (DEBUG SET-ACTIVE-EXPIRE) */
-    bool has_event_flags;          /* They have been set, even if to none. */
     struct settings_thresholds thresholds;
 };
 

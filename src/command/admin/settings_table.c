@@ -594,7 +594,6 @@ void setting_apply(const struct setting *s, const struct command_admin *admin, i
 {
     if (s->change == SETTING_LIVE) {
         memcpy((uint8_t *)admin->settings + s->offset, &value, sizeof value);
-        admin->settings->has_event_flags |= s->type == SETTING_EVENTS;
     }
 }
 

@@ -35,7 +35,8 @@ struct session_front;
 struct server_cluster {
     uint32_t node;
     uint32_t start_number;
-    struct channels *channels; /* borrowed */
+    struct channels *channels;        /* borrowed */
+    const struct option_edits *edits; /* borrowed */
     bool (*is_member)(void *owner, uint32_t node);
     bool (*is_sibling)(void *owner, uint32_t node);
     /* Returns false until the cluster is formed, and while an older build holds LEVEL_HOSTS back.

@@ -1,7 +1,7 @@
 /* These settings live only in the memory of the nodes, so they can change in an outage (CONN-4). */
 #include <inttypes.h>
+#include <stdio.h>
 
-#include "base/level.h"
 #include "gateway/settings/settings.h"
 #include "security/audit/log.h"
 
@@ -12,34 +12,78 @@ static int64_t now_ms(const struct remembered *m)
     return (int64_t)(env_now_us(m->env) / MS_US);
 }
 
-static uint64_t configured(const struct remembered *m, const struct setting *s)
+static uint64_t value_in(const struct settings *settings, const struct setting *s)
 {
     uint64_t value = 0;
-    memcpy(&value, (const uint8_t *)&m->configured + s->offset, sizeof value);
+    memcpy(&value, (const uint8_t *)settings + s->offset, sizeof value);
     return value;
 }
 
-/* Older builds call the default their option for maxclients, so they show no edit of it. */
-static bool hides_option(unsigned peer_level, const struct setting *s)
+static struct option_edit last_edit(const struct option_edits *edits, const struct setting *s)
 {
-    return peer_level < LEVEL_SETTING_ORIGINS &&
-           s->offset == offsetof(struct settings, max_clients);
+    for (uint32_t i = 0; i < edits->count; i++) {
+        if (strcmp(edits->all[i].name, s->name) == 0) {
+            return edits->all[i];
+        }
+    }
+    struct settings defaults = SETTINGS_DEFAULT;
+    defaults.max_clients = 0;
+    return (struct option_edit){.value = value_in(&defaults, s)};
 }
 
-/* A node that joins without these two options must neither lose events nor refuse clients. */
-static bool follows_cluster(const struct remembered *m, const struct setting *s)
+void option_edits_note(struct option_edits *edits,
+                       const struct settings *given,
+                       bool is_first_start,
+                       struct env *env)
 {
-    return s->offset == offsetof(struct settings, max_clients)
-               ? configured(m, s) == LIMIT_DEFAULT_CONNECTIONS
-               : s->goes_by_pubsub && !m->configured.has_event_flags;
+    struct option_edits next = {.are_noted = true, .known_from_ms = edits->known_from_ms};
+    next.wall_ms = env_wall_ms(env);
+    next.monotonic_ms = (int64_t)(env_now_us(env) / MS_US);
+    if (!edits->are_noted && !is_first_start) {
+        next.known_from_ms = next.wall_ms;
+    }
+    for (const struct setting *s = setting_table; s->name != NULL; s++) {
+        if (s->change != SETTING_LIVE) {
+            continue;
+        }
+        struct option_edit edit = last_edit(edits, s);
+        ensure(strlen(s->name) < sizeof edit.name && next.count < OPTION_EDITS_MAX);
+        if (edit.value != value_in(given, s)) {
+            (void)snprintf(edit.name, sizeof edit.name, "%s", s->name);
+            edit.value = value_in(given, s);
+            edit.edited_ms = edits->are_noted ? next.wall_ms : 0;
+        }
+        if (edit.name[0] != '\0') {
+            next.all[next.count++] = edit;
+        }
+    }
+    *edits = next;
 }
 
-/* An option counts as edited if it differs from that of the node which took the CONFIG SET. */
+/* Builds up to 0.3.0 compare this value with their own, which for maxclients is the default. */
+static uint64_t configured(const struct remembered *m, const struct setting *s)
+{
+    bool is_maxclients = s->offset == offsetof(struct settings, max_clients);
+    return is_maxclients ? LIMIT_DEFAULT_CONNECTIONS : value_in(&m->configured, s);
+}
+
+/* A start that seems to lie in the future shows a clock that was set back, and does not count. */
+static bool precedes(const struct remembered *m, int64_t set_ms, uint64_t start_wall_ms)
+{
+    return start_wall_ms != 0 && start_wall_ms <= m->edits->wall_ms &&
+           set_ms < m->edits->monotonic_ms - (int64_t)(m->edits->wall_ms - start_wall_ms);
+}
+
+/*
+ * If the change is older than this node's notes, the rule of 0.3.0 holds: an option counts as
+ * edited if it differs from that of the node which took the CONFIG SET.
+ */
 static bool is_overridden(const struct remembered *m, const struct shared_setting *change)
 {
     const struct setting *s = change->setting;
-    if (change->set_ms >= (int64_t)(m->started_us / MS_US) ||
-        change->configured == configured(m, s) || follows_cluster(m, s)) {
+    bool seems_edited = precedes(m, change->set_ms, m->edits->known_from_ms) &&
+                        change->configured != configured(m, s);
+    if (!seems_edited && !precedes(m, change->set_ms, last_edit(m->edits, s).edited_ms)) {
         return false;
     }
     env_log(m->env, ENV_LEVEL_INFO, "this node's own %s holds, not an earlier CONFIG SET", s->name);
@@ -62,7 +106,7 @@ void remembered_note(struct remembered *m, const struct setting *s, uint64_t ver
     setting_show(s, m->admin, &shared->text);
 }
 
-void remembered_append(const struct remembered *m, unsigned peer_level, struct buf *out)
+void remembered_append(const struct remembered *m, struct buf *out)
 {
     for (size_t i = 0; i < COUNT_OF(m->shared); i++) {
         const struct shared_setting *s = &m->shared[i];
@@ -71,9 +115,7 @@ void remembered_append(const struct remembered *m, unsigned peer_level, struct b
             buf_append_sized(out, bytes_of_text(s->setting->name));
             buf_append_sized(out, buf_bytes(&s->text));
             buf_append_u64(out, s->version);
-            buf_append_u64(out,
-                           hides_option(peer_level, s->setting) ? LIMIT_DEFAULT_CONNECTIONS
-                                                                : s->configured);
+            buf_append_u64(out, s->configured);
             buf_append_u64(out, (uint64_t)(now_ms(m) - s->set_ms));
         }
     }
@@ -104,7 +146,7 @@ static void apply(const struct remembered *m, struct shared_setting *shared)
 }
 
 /* A name that only a newer build knows is skipped. */
-uint64_t remembered_take(struct remembered *m, unsigned peer_level, struct decoder *d)
+uint64_t remembered_take(struct remembered *m, struct decoder *d)
 {
     struct shared_setting heard = {.setting = setting_find(decode_sized(d)),
                                    .text = buf_empty(TEXT_BYTES_MAX)};
@@ -118,8 +160,6 @@ uint64_t remembered_take(struct remembered *m, unsigned peer_level, struct decod
     if (d->has_failed || shared == NULL || text.size == 0 || heard.version <= shared->version) {
         return 0;
     }
-    heard.configured =
-        hides_option(peer_level, heard.setting) ? configured(m, heard.setting) : heard.configured;
     heard.set_ms = now_ms(m) - (int64_t)age_ms;
     buf_append_bytes(&heard.text, text);
     buf_deinit(&shared->text);
@@ -138,15 +178,12 @@ void remembered_append_refusal(const struct remembered *m, uint64_t version, str
     }
 }
 
-/* A record without an origin counts as a CONFIG SET on this node, so an upgrade undoes none. */
-bool remembered_take_events(void *remembered, struct pubsub_record *r)
+/* A record without an age counts as a new CONFIG SET, so an upgrade undoes none. */
+bool remembered_take_events(void *remembered, const struct pubsub_record *r)
 {
     const struct remembered *m = remembered;
     const struct setting *s = setting_find(bytes_of_text("notify-keyspace-events"));
-    if (r->type != PUBSUB_SETTING_ORIGIN) {
-        r->configured = (uint32_t)configured(m, s);
-    }
-    struct shared_setting change = {s, .configured = r->configured};
+    struct shared_setting change = {s, .configured = configured(m, s)};
     change.set_ms = now_ms(m) - (int64_t)MIN(r->age_ms, SHARED_AGE_MS_MAX);
     if (is_overridden(m, &change)) {
         return false;

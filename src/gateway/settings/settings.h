@@ -7,6 +7,7 @@
 
 #include "command/admin/settings_table.h"
 #include "gateway/routine/routine.h"
+#include "gateway/settings/edits.h"
 #include "messaging/pubsub/record.h"
 #include "model/evict/settings.h"
 
@@ -73,7 +74,7 @@ struct shared_setting {
 struct remembered {
     struct env *env;
     const struct command_admin *admin;
-    uint64_t started_us;
+    const struct option_edits *edits;
     struct settings configured; /* as they were at the start */
     struct shared_setting shared[sizeof(struct settings) / sizeof(int64_t)]; /* by field */
 };
@@ -82,12 +83,12 @@ struct remembered {
 struct shared_setting *remembered_find(struct remembered *m, const struct setting *s);
 /* Notes that a client of this node has changed such a setting. */
 void remembered_note(struct remembered *m, const struct setting *s, uint64_t version);
-void remembered_append(const struct remembered *m, unsigned peer_level, struct buf *out);
+void remembered_append(const struct remembered *m, struct buf *out);
 /* Takes one setting from another node. Returns its version if it is news, and else 0. */
-uint64_t remembered_take(struct remembered *m, unsigned peer_level, struct decoder *d);
+uint64_t remembered_take(struct remembered *m, struct decoder *d);
 /* Appends why this node has refused a setting of that version, if it has. */
 void remembered_append_refusal(const struct remembered *m, uint64_t version, struct buf *out);
 /* This implements pubsub_options.take_setting. */
-bool remembered_take_events(void *remembered, struct pubsub_record *r);
+bool remembered_take_events(void *remembered, const struct pubsub_record *r);
 
 #endif

@@ -63,7 +63,9 @@ void links_correct_counts(struct pubsub *p)
 static struct pubsub_record setting_record(const struct pubsub *p)
 {
     struct pubsub_record r = p->setting;
-    r.type = *p->options.level >= LEVEL_SETTING_ORIGINS ? PUBSUB_SETTING_ORIGIN : PUBSUB_SETTING;
+    if (*p->options.level >= LEVEL_OPTION_EDITS) {
+        r.type = PUBSUB_AGED_SETTING;
+    }
     r.age_ms += (env_now_us(p->options.env) - p->setting_heard_us) / MS_US;
     return r;
 }
@@ -268,7 +270,7 @@ static void take_record(struct pubsub *p, uint32_t sender, const struct pubsub_r
         tallies_tell_news(p);
         return;
     case PUBSUB_SETTING:
-    case PUBSUB_SETTING_ORIGIN:
+    case PUBSUB_AGED_SETTING:
         links_take_setting(p, r);
         return;
     }

@@ -61,8 +61,8 @@ struct pubsub_options {
     bool excuses_full_links; /* That time does not run while the links to a majority are full. */
     uint64_t hash_seed;
     struct capacity capacity;
-    /* Takes a newer setting, fills in a missing origin, and returns whether to pass it on. */
-    bool (*take_setting)(void *owner, struct pubsub_record *setting); /* may be NULL */
+    /* Takes a newer setting, and returns whether to pass it on. */
+    bool (*take_setting)(void *owner, const struct pubsub_record *setting); /* may be NULL */
     void *owner;
 };
 

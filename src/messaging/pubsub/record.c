@@ -36,7 +36,7 @@ static bool has_nonce(const struct pubsub_record *r)
 
 static bool is_setting(const struct pubsub_record *r)
 {
-    return r->type == PUBSUB_SETTING || r->type == PUBSUB_SETTING_ORIGIN;
+    return r->type == PUBSUB_SETTING || r->type == PUBSUB_AGED_SETTING;
 }
 
 void pubsub_record_append(struct buf *out, const struct pubsub_record *r)
@@ -56,8 +56,7 @@ void pubsub_record_append(struct buf *out, const struct pubsub_record *r)
     buf_append_u64(out, r->count);
     if (has_nonce(r)) {
         buf_append_u64(out, r->nonce);
-    } else if (r->type == PUBSUB_SETTING_ORIGIN) {
-        buf_append_u32(out, r->configured);
+    } else if (r->type == PUBSUB_AGED_SETTING) {
         buf_append_u64(out, r->age_ms);
     }
 }
@@ -83,10 +82,7 @@ bool pubsub_record_take(struct bytes *rest, struct pubsub_record *r)
         *(is_setting(r) ? &r->flags : &r->start_number) = second;
         r->count = decode_u64(&d);
         r->nonce = has_nonce(r) ? decode_u64(&d) : 0;
-        if (r->type == PUBSUB_SETTING_ORIGIN) {
-            r->configured = decode_u32(&d);
-            r->age_ms = decode_u64(&d);
-        }
+        r->age_ms = r->type == PUBSUB_AGED_SETTING ? decode_u64(&d) : 0;
     }
     if (d.has_failed || r->topic.kind >= TOPIC_KIND_COUNT ||
         r->topic.name.size > topic_name_bytes_max(r->topic.kind)) {

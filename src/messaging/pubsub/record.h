@@ -24,8 +24,8 @@ enum pubsub_record_type {
     /* These two need LEVEL_FAREWELL. */
     PUBSUB_NONCE_TALLY = 5, /* This is a tally with the `nonce` of its process. */
     PUBSUB_POLL = 6,        /* The same, and the receiver must pass on its news at once. */
-    /* From LEVEL_SETTING_ORIGINS on, this replaces SETTING. It adds `configured` and `age_ms`. */
-    PUBSUB_SETTING_ORIGIN = 7,
+    /* From LEVEL_OPTION_EDITS on, this replaces SETTING. It adds `age_ms`. */
+    PUBSUB_AGED_SETTING = 7,
 };
 
 /* A topic is what a client subscribes to. */
@@ -41,7 +41,6 @@ struct pubsub_record {
     uint32_t node;
     uint32_t start_number;
     uint32_t flags;
-    uint32_t configured; /* the flags with which the node that took the command had started */
     uint64_t age_ms;
     uint64_t count;
     uint64_t nonce; /* 0 if it is not known */

@@ -130,6 +130,36 @@ def test_an_edited_file_wins_and_an_unedited_one_does_not() -> None:
     cluster.roll(first, "after taking the edit back")
 
 
+@long(*SOURCES, "src/cluster/identity/")
+def test_an_edit_to_the_default_wins_until_the_next_config_set() -> None:
+    defaults = {EVENTS: "", "maxclients": "10000", "timeout": "0", "lua-time-limit": "0"}
+    names = list(defaults)
+    cluster = Configured(values(FIRST, names))
+    edited, other, _ = cluster.nodes
+    config_set(other, values(SET, names))
+    cluster.edit({"maxclients": "10000", "lua-time-limit": "0"})
+    cluster.roll(defaults, "after the edit", slice(1))
+    cluster.roll(defaults, "after a second restart in the same roll", slice(1))
+    edited.stop()
+    must(BINARY, "rebuild", "--data", edited.data)
+    edited.start()
+    cluster.wait_ready()
+    wait_shown([edited], defaults, "after a rebuild")
+    wait_shown([other], values(SET, names), "on a node that has not restarted")
+    config_set(other, values(EDITED, names))
+    cluster.roll(values(EDITED, names), "after a later CONFIG SET and a restart", slice(1))
+    cluster.roll(defaults, "on the nodes that see the edit only now", slice(1, None))
+
+
+@long(*SOURCES)
+def test_a_default_that_follows_from_another_option_is_no_edit() -> None:
+    changed = values(SET, ["maxclients", "lua-time-limit"])
+    cluster = Configured({})
+    config_set(cluster.nodes[1], changed)
+    cluster.edit({"memory-limit": "256mb", "request-timeout": "7s"})
+    cluster.roll(changed, "with less memory", slice(1))
+
+
 @long(*SOURCES)
 def test_only_stored_settings_outlast_all_nodes() -> None:
     names = [name for name in SHARED if name != "requirepass"]
@@ -148,12 +178,12 @@ def test_only_stored_settings_outlast_all_nodes() -> None:
 
 
 @long(*SOURCES)
-def test_a_node_that_joins_without_a_file_follows_and_undoes_nothing() -> None:
-    names = [EVENTS, "maxclients"]
+def test_a_node_that_joins_with_other_options_follows_and_undoes_nothing() -> None:
+    names = [EVENTS, "maxclients", "timeout"]
     cluster = Configured(values(FIRST, names))
     config_set(cluster.nodes[0], values(SET, names))
     guest = cluster.guest(cluster.nodes[0].peer())
-    guest.options = []
+    guest.options = ["--maxclients", "700"]
     guest.start()
     wait_shown([guest], values(SET, names), "on the new node")
     cluster.roll(values(SET, names), "after a restart without an edit")
@@ -215,6 +245,20 @@ def test_settings_pass_between_builds_and_outlast_the_upgrade() -> None:
     cluster.wait_all(lambda node: node.status()["level"] > VERSION_0_3, "level", SETTLE_SECONDS)
     cluster.edit(values(EDITED, names))
     cluster.roll(values(EDITED, names), "after an edit")
+
+
+@long(*SOURCES)
+def test_an_edit_that_comes_with_the_upgrade_wins() -> None:
+    first, changed, edited = (values(step, ["timeout"]) for step in (FIRST, SET, EDITED))
+    cluster = Configured(first, binary_of(VERSION_0_3))
+    config_set(cluster.nodes[1], changed)
+    for node in cluster.nodes:
+        node.binary = BINARY
+    cluster.roll(changed, "after the upgrade alone", slice(1, None))
+    cluster.edit(edited)
+    cluster.roll(edited, "after the upgrade with an edit", slice(1))
+    cluster.wait_all(lambda node: node.status()["level"] > VERSION_0_3, "level", SETTLE_SECONDS)
+    cluster.roll(edited, "at the new level", slice(1))
 
 
 @long(*SOURCES, "src/program/backup/settings.c")

@@ -483,6 +483,27 @@ TEST(lost_nodes_stand_before_the_map)
     fake_env_deinit(&env);
 }
 
+TEST(edits_of_options_are_stored_from_their_level_on)
+{
+    struct identity in = joined();
+    fake_env_init(&env);
+    in.edits = (struct option_edits){true, 5, 1, .all = {{"timeout", UINT64_MAX, 7}}};
+    for (in.level = LEVEL_OPTION_EDITS - 1; in.level <= LEVEL_OPTION_EDITS; in.level++) {
+        struct identity out = {0};
+        level_newest = in.level;
+        CHECK_EQ(store(&in), STATUS_OK);
+        CHECK_EQ(load(&out), STATUS_OK);
+        CHECK_EQ(out.edits.are_noted, in.level == LEVEL_OPTION_EDITS);
+        identity_deinit(&out);
+    }
+    buf_append(file(), "", 1);
+    const char *lines = "\noptions 5\noption timeout 18446744073709551615 7\nmap ";
+    CHECK(strstr((const char *)file()->data, lines) != NULL);
+    level_newest = LEVEL_FIRST;
+    identity_deinit(&in);
+    fake_env_deinit(&env);
+}
+
 /* The file takes many reads. */
 TEST(a_founder_with_a_large_map)
 {

@@ -136,7 +136,7 @@ void state_end_pauses(struct remote *m, bool is_shared);
 /* Returns the time from which versions are made. */
 uint64_t state_clock_ms(const struct remote *m);
 void state_take_clock(struct remote *m, struct decoder *d);
-void state_append(const struct remote *m, uint32_t node, struct buf *out);
+void state_append(const struct remote *m, struct buf *out);
 void state_take(struct remote *m, uint32_t node, struct decoder *d);
 
 /* redirects.c */

@@ -54,7 +54,7 @@ static void greet(struct remote *m, uint32_t node)
         struct buf state = buf_empty(BUF_UNBOUNDED);
         buf_append_u64(&state, state_clock_ms(m));
         buf_append_u8(&state, RECORD_STATE);
-        state_append(m, node, &state);
+        state_append(m, &state);
         has_gap = !channel_send_as(&m->channel,
                                    node,
                                    PEER_URGENT,
@@ -199,7 +199,7 @@ void server_remote_init(struct server *s)
 {
     s->remote = mem_alloc_zero(sizeof *s->remote);
     s->remote->server = s;
-    s->remembered = (struct remembered){s->env, s->facts.admin, .started_us = s->started_us};
+    s->remembered = (struct remembered){s->env, s->facts.admin, .edits = s->options.cluster.edits};
     s->remembered.configured = *server_settings(s);
     channel_init(&s->remote->channel, s->options.cluster.channels, &protocol);
     relay_serve(&s->clients);

@@ -123,7 +123,7 @@ static void append_question(struct relay *relay, uint32_t node, struct buf *out)
         buf_append_u8(out, POLL_STATE);
         part->cursor = server_of(relay)->remote->raised_by;
         buf_append_u64(out, job->version + part->cursor);
-        state_append(server_of(relay)->remote, node, out);
+        state_append(server_of(relay)->remote, out);
         return;
     case RELAY_TLS:
         buf_append_u8(out, POLL_TLS);

@@ -181,7 +181,7 @@ static void take_pause(struct remote *m, struct decoder *d)
 
 /* ---- the whole state ------------------------------------------------------------------------- */
 
-void state_append(const struct remote *m, uint32_t node, struct buf *out)
+void state_append(const struct remote *m, struct buf *out)
 {
     buf_append_u8(out, m->monitor_count > 0);
     buf_append_u64(out, m->unpause_version);
@@ -195,7 +195,7 @@ void state_append(const struct remote *m, uint32_t node, struct buf *out)
         }
     }
     buf_append_u8(out, false);
-    remembered_append(&m->server->remembered, channel_level(&m->channel, node), out);
+    remembered_append(&m->server->remembered, out);
 }
 
 void state_take(struct remote *m, uint32_t node, struct decoder *d)
@@ -211,8 +211,7 @@ void state_take(struct remote *m, uint32_t node, struct decoder *d)
         take_pause(m, d);
     }
     while (decode_bool(d)) {
-        uint64_t version =
-            remembered_take(&m->server->remembered, channel_level(&m->channel, node), d);
+        uint64_t version = remembered_take(&m->server->remembered, d);
         if (version > 0) {
             note_change(m, version);
         }

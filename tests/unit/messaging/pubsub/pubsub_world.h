@@ -104,7 +104,7 @@ static inline void on_send(void *owner,
     buf_append_bytes(&e->sent, body);
 }
 
-static bool take_setting(void *event_flags, struct pubsub_record *setting)
+static bool take_setting(void *event_flags, const struct pubsub_record *setting)
 {
     *(uint64_t *)event_flags = setting->flags;
     return true;
