@@ -28,6 +28,7 @@ shard_lib = static_library(
         'loading/rescue.c',
         'locks/leases.c',
         'locks/locks.c',
+        'reads/admission.c',
         'reads/available.c',
         'reads/copy.c',
         'reads/follow.c',

@@ -70,19 +70,20 @@ struct shard_read {
     uint64_t proposal;      /* that of the expiry that it waits for */
     uint64_t vote;          /* for a whole database: newest vote whose outcome it awaits */
     struct read_line *line; /* the line it waits in, or NULL */
-    /* Invariant: at most one of these three works for the read. */
-    struct read_fetch *fetch; /* brings its rows, or those of a script */
-    struct read_copy *copy;   /* copies large values into its reply */
-    struct reader *reader;    /* runs it in steps */
-    unsigned expiries_met;    /* how often it has found a key or fields due */
-    uint64_t locking;         /* the last proposal that could change named locks when it arrived */
-    bool coordinates;         /* It reads named locks or the tree. */
-    bool is_blocked;          /* At a follower, it waits for a worker as the first of its token. */
-    bool is_looked_up;        /* Its rows were looked for before it ran. */
-    bool has_missed;          /* It has needed a fetch before. */
-    bool is_copied;           /* Its copy or reader has completed the reply. */
-    bool is_turned_away;      /* Its reader was given up, because others have large replies. */
-    bool was_outdated;        /* A reader has failed, so apply waits for the next. */
+    /* Invariant: at most one of these four is set. */
+    struct read_fetch *fetch;   /* brings its rows, or those of a script */
+    struct read_copy *copy;     /* copies large values into its reply */
+    struct reader *reader;      /* runs it in steps */
+    struct read_waiter *waiter; /* waits for a reader or a copy to end */
+    unsigned expiries_met;      /* how often it has found a key or fields due */
+    uint64_t locking;    /* the last proposal that could change named locks when it arrived */
+    bool coordinates;    /* It reads named locks or the tree. */
+    bool is_blocked;     /* At a follower, it waits for a worker as the first of its token. */
+    bool is_looked_up;   /* Its rows were looked for before it ran. */
+    bool has_missed;     /* It has needed a fetch before. */
+    bool is_copied;      /* Its copy or reader has completed the reply. */
+    bool is_turned_away; /* It must return to its gateway, as after large replies. */
+    bool was_outdated;   /* A reader has failed, so apply waits for the next. */
 };
 
 /* It keeps this for a write or a placed read. */
@@ -138,6 +139,14 @@ struct shard_request {
     struct shard_write write;
 };
 
+/* These reads of all groups wait for room (reads/admission.c). */
+struct read_admission {
+    struct list waiters;      /* oldest first */
+    struct env_timer timer;   /* Invariant: it runs exactly while there are waiters. */
+    uint64_t delivered_bytes; /* all replies of readers so far */
+    bool is_due;              /* There may be room, and the waiters get it before any new read. */
+};
+
 /* The shards of a node share this account of the current turn. Its fields are private. */
 struct shard_turn {
     uint64_t apply_work;
@@ -149,6 +158,7 @@ struct shard_turn {
     struct list tasks;     /* oldest first */
     struct list waiting;   /* Each of these shards has its resume timer running. */
     struct shard *served;  /* It has just left `waiting`, and so goes before those still there. */
+    struct read_admission admission;
 };
 
 void shard_turn_init(struct shard_turn *turn);

@@ -26,6 +26,7 @@ void shard_turn_init(struct shard_turn *turn)
     *turn = (struct shard_turn){0};
     list_init(&turn->waiting);
     list_init(&turn->tasks);
+    list_init(&turn->admission.waiters);
 }
 
 void shard_turn_end(struct shard_turn *turn)

@@ -41,6 +41,7 @@ static void on_copied(struct store_copy *copy)
            s->reads->copies.bytes + s->reads->copies.large_bytes == 0);
     store_copy_deinit(copy);
     mem_free(c);
+    shard_admit_soon(s);
     if (r != NULL) {
         shard_resume_read(s, r);
     }

@@ -103,6 +103,7 @@ shard_fn shard_reads_init;
 shard_fn shard_reads_deinit;
 bool shard_reads_are_idle(const struct shard *s);
 shard_fn shard_copy_deinit;
+shard_fn shard_admission_deinit;
 shard_fn shard_follow_init;
 shard_fn shard_fresh_forget;
 shard_fn shard_available_deinit;
@@ -152,6 +153,13 @@ void shard_forget_copy(struct shard_request *r);
 MUST_CHECK bool shard_start_reader(struct shard *s, struct shard_request *r);
 /* Cancels the task of a request that is about to end. */
 void shard_forget_reader(struct shard_request *r);
+bool shard_has_free_reader(const struct shard *s, const struct shard_request *r);
+/* Queues a read until a reader or a copy has ended, and then calls shard_resume_read. */
+void shard_await_admission(struct shard *s, struct shard_request *r, bool needs_reader);
+/* Call this when a reader or a copy has ended. */
+void shard_admit_soon(struct shard *s);
+/* Takes a request that is about to end out of that queue. */
+void shard_forget_waiter(struct shard_request *r);
 
 /* Returns true if reads have used up this turn. */
 static inline bool shard_is_turn_full(const struct shard *s)
@@ -159,10 +167,11 @@ static inline bool shard_is_turn_full(const struct shard *s)
     return s->reads->reply_bytes > SHARD_TURN_REPLY_BYTES || s->reads->work > 2 * SHARD_TURN_WORK;
 }
 
-/* Returns true while a fetch, a copy or a task works for the read. */
+/* Returns true while a fetch, a copy or a task works for the read, or it waits to get one. */
 static inline bool shard_read_is_busy(const struct shard_request *r)
 {
-    return r->read.fetch != NULL || r->read.copy != NULL || r->read.reader != NULL;
+    return r->read.fetch != NULL || r->read.copy != NULL || r->read.reader != NULL ||
+           r->read.waiter != NULL;
 }
 
 /* Accounts for the lookups and the reply size of a completed read. */

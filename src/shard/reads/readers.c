@@ -77,6 +77,7 @@ void shard_forget_reader(struct shard_request *r)
                s->readers->read_count < SHARD_READERS_MAX + SHARD_READERS_SPARE);
         reader_destroy(r->read.reader);
         r->read.reader = NULL;
+        shard_admit_soon(s);
     }
 }
 
@@ -162,6 +163,7 @@ static void finish(struct shard *s, struct reader *reader, bool is_answered)
              link = link->next) {
             reader_of(link)->older_bytes += t->reply.size;
         }
+        s->turn->admission.delivered_bytes += t->reply.size;
         task_deliver(t);
         buf_take(r->reply, &t->reply);
     }
@@ -242,11 +244,18 @@ static bool is_node_crowded(const struct shard *s)
     return count * READER_BYTES >= memory_share(s->env, SHARE_TASKS);
 }
 
+bool shard_has_free_reader(const struct shard *s, const struct shard_request *r)
+{
+    if (r->read.coordinates) {
+        return s->readers->read_count < SHARD_READERS_MAX + SHARD_READERS_SPARE;
+    }
+    return s->readers->read_count < SHARD_READERS_MAX && !s->turn->admission.is_due &&
+           !is_node_crowded(s);
+}
+
 bool shard_start_reader(struct shard *s, struct shard_request *r)
 {
-    if (s->readers->read_count >=
-            SHARD_READERS_MAX + (r->read.coordinates ? SHARD_READERS_SPARE : 0) ||
-        (!r->read.coordinates && is_node_crowded(s))) {
+    if (!shard_has_free_reader(s, r)) {
         return false;
     }
     reached("shard: a read goes on in steps");

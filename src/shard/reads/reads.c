@@ -304,10 +304,15 @@ static enum read_step run_read(struct shard *s, struct shard_request *r)
         return shard_read_locks(s, r, &c, false) ? READ_IS_ANSWERED : READ_WAITS_FOR_EXPIRY;
     }
     enum read_step step = shard_try_read(s, r, &c, env_time_ms(s->env));
+    const struct view_local *v = &s->read_view;
+    if (step == READ_IS_FULL && !r->is_speculative &&
+        (v->execution.must_pause || s->turn->copied_bytes > 0)) {
+        shard_await_admission(s, r, v->execution.must_pause);
+        return READ_WAITS_FOR_WORKER;
+    }
     if (step != READ_NEEDS_LEADER) {
         return step;
     }
-    const struct view_local *v = &s->read_view;
     bool is_busy =
         v->is_locked ||
         (v->are_fields_due && shard_expiry_must_wait(s, v->space.database, buf_bytes(&v->due_key)));
@@ -714,6 +719,7 @@ void shard_refuse_each(struct list *reads)
         shard_forget_fetch(r);
         shard_forget_copy(r);
         shard_forget_reader(r);
+        shard_forget_waiter(r);
         r->done(r, SHARD_REFUSED);
     }
 }
@@ -735,6 +741,7 @@ void shard_refuse_reads(struct shard *s)
 void shard_reads_deinit(struct shard *s)
 {
     shard_copy_deinit(s);
+    shard_admission_deinit(s);
     view_local_deinit(&s->read_view);
     for (unsigned i = 0; i < READ_WAITS_COUNT; i++) {
         while (!list_is_empty(&s->reads->lines[i])) {
@@ -758,7 +765,8 @@ void shard_reads_check(const struct shard *s)
             const struct read_line *line = line_of(link);
             const struct shard_read *first = &request_of(line->reads.next)->read;
             ensure(!list_is_empty(&line->reads) && first->line == line);
-            int workers = (first->fetch != NULL) + (first->copy != NULL) + (first->reader != NULL);
+            int workers = (first->fetch != NULL) + (first->copy != NULL) + (first->reader != NULL) +
+                          (first->waiter != NULL);
             ensure(workers == (i == READ_WAITS_FOR_WORKER ? 1 : 0));
             count++;
         }

@@ -241,10 +241,12 @@ TEST(copies_are_bounded)
     }
     world_confirm(&w);
     CHECK_EQ(w.env.job_count, COUNT - 2 + 1);
+    CHECK(!large[1].is_done && !a[COUNT - 1].is_done); /* Their gateways would retry at once. */
+    fake_env_run_all(&w.env);
+    fake_env_advance(&w.env, 0);
     check_verdict(&large[1], SHARD_FULL);
     check_verdict(&a[COUNT - 2], SHARD_FULL);
     check_verdict(&a[COUNT - 1], SHARD_FULL);
-    fake_env_run_all(&w.env);
     CHECK_EQ(large[0].verdict, SHARD_DONE);
     CHECK(large[0].reply.size > SHARD_COPY_BYTES);
     buf_deinit(&large[0].reply);

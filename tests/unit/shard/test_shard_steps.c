@@ -442,7 +442,7 @@ TEST(apply_waits_for_the_second_run_of_a_read)
     finish(&w, 0);
 }
 
-TEST(a_read_beyond_the_limit_on_readers_is_turned_away)
+TEST(a_read_beyond_the_limit_on_readers_waits_for_one)
 {
     struct shard_world w;
     struct ask a[SHARD_READERS_MAX + 1];
@@ -450,11 +450,33 @@ TEST(a_read_beyond_the_limit_on_readers_is_turned_away)
     for (unsigned i = 0; i <= SHARD_READERS_MAX; i++) {
         ask(&w, &a[i], "LINDEX l 0");
     }
-    for (unsigned i = 0; i < SHARD_READERS_MAX; i++) {
+    for (unsigned i = 0; i <= SHARD_READERS_MAX; i++) {
         await(&w, &a[i]);
         check_reply(&a[i], FIRST);
     }
-    check_verdict(&a[SHARD_READERS_MAX], SHARD_FULL);
+    finish(&w, 5);
+}
+
+TEST(reads_get_the_only_reader_in_order_or_return_to_their_gateway)
+{
+    struct shard_world w;
+    struct ask a[4];
+    start(&w, NULL, 5);
+    w.env.base.memory.bytes = 16 * MIB;
+    w.shard->options.step_work = LIMIT_PAGE_BYTES;
+    for (unsigned i = 0; i < COUNT_OF(a); i++) {
+        ask(&w, &a[i], "LPOS l first RANK -1");
+    }
+    for (unsigned i = 0; i < 2; i++) {
+        await(&w, &a[i]);
+        check_reply(&a[i], ":0\r\n");
+        CHECK(!a[i + 1].is_done);
+    }
+    w.shard->turn->admission.delivered_bytes += MIB;
+    await(&w, &a[3]);
+    check_verdict(&a[3], SHARD_FULL);
+    await(&w, &a[2]);
+    buf_deinit(&a[2].reply);
     finish(&w, 5);
 }
 
