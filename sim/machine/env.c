@@ -15,6 +15,7 @@
 #include "sim/machine/tls.h"
 
 #define SMALL_SHARES_PART 16u
+#define IDLE_TURNS_MAX 1000u
 #define MILLION 1000000
 #define DISK_HEADROOM_BYTES 16384u /* disk space that a node needs beyond one log segment */
 #define DISK_BYTES_DEFAULT ((uint64_t)1 << 40)
@@ -195,6 +196,7 @@ static void fire_delivery(struct sim_env *e)
     struct sim_delivery d = e->inbox[e->inbox_first];
     e->inbox_first++;
     e->inbox_count--;
+    e->idle_turns = 0;
     if (d.kind == SIM_DELIVERY_WORK_DONE) {
         struct env_work *work = d.item;
         world_trace(e->world, "%s work done", e->name);
@@ -328,6 +330,11 @@ static void fire_wake(void *owner, void *item, uint64_t tag)
     }
     if (!settle(e)) {
         return;
+    }
+    bool goes_on = timers_next_due_us(&e->timers) <= clock_us(e) && sim_cpu_busy_us(e) == 0;
+    e->idle_turns = goes_on ? e->idle_turns + 1 : 0;
+    if (e->idle_turns > IDLE_TURNS_MAX) {
+        world_fail(e->world, "%s spins: %u turns in a row had no event", e->name, IDLE_TURNS_MAX);
     }
     bool is_checked = e->cpu.slowdown == 0 || prng_chance(&e->prng, SLOWED_CHECKS_PER_MILLE);
     if (e->node != NULL && !sim_env_is_priced(e) && is_checked) {

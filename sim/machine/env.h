@@ -191,6 +191,7 @@ struct sim_env {
     size_t inbox_first;
     size_t inbox_count;
     size_t inbox_capacity;
+    unsigned idle_turns; /* turns in a row without an event, a sleep or work that takes time */
     uint64_t wake_at_us; /* UINT64_MAX if no wake-up is scheduled */
     uint64_t wake_tag;
     uint64_t clock_base_us;
