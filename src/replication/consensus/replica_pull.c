@@ -334,6 +334,17 @@ static void begin(struct replica *r,
     ask(r);
 }
 
+/*
+ * After a refusal the leader only names an entry that it would otherwise carry. If a majority left
+ * that waiting for its backlog, the end of a lease would wait behind it (MEM-4).
+ */
+static bool may_fetch(const struct replica *r, const struct engine_message *m, uint32_t i)
+{
+    bool awaits_majority = m->append.prev_index + i >= m->append.commit;
+    return r->pull.index != 0 || replica_has_memory(r) ||
+           (awaits_majority && m->append.entries[i].payload.size <= r->pull_bytes);
+}
+
 static void take_append(struct replica *r,
                         const struct message_route *route,
                         const struct engine_message *m)
@@ -356,7 +367,7 @@ static void take_append(struct replica *r,
     uint64_t prev_term = missing > 0 ? m->append.entries[missing - 1].term : m->append.prev_term;
     bool is_accepted = !r->env->is_halted && !r->is_installing && m->term == r->term &&
                        is_here(r, m->append.prev_index + missing, prev_term);
-    if (!is_whole && is_accepted && (p->index != 0 || replica_has_memory(r))) {
+    if (!is_whole && is_accepted && may_fetch(r, m, missing)) {
         begin(r, route, m, missing);
     }
 }

@@ -137,6 +137,24 @@ TEST(a_follower_that_refuses_entries_is_not_flooded)
     end(6 * VALUE_BYTES);
 }
 
+static bool lacks_memory(const void *owner)
+{
+    (void)owner;
+    return false;
+}
+
+TEST(a_refused_entry_commits_although_backlogs_fill_the_memory)
+{
+    begin(1);
+    slow->replica->options.has_memory = third->replica->options.has_memory = lacks_memory;
+    replica_set_full(slow->replica, true);
+    replica_set_full(third->replica, true);
+    propose_values(1, VALUE_BYTES);
+    world_calm(w);
+    replica_set_full(slow->replica, false);
+    end(2 * VALUE_BYTES);
+}
+
 TEST(the_flight_grows_slowly_after_a_refusal)
 {
     begin(1);
