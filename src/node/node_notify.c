@@ -45,6 +45,7 @@ static struct notify_replica look_at_znodes(void *owner, uint32_t group)
         const struct router_group *g = &node->groups[group];
         r.is_behind = !replica_is_leader(g->replica) &&
                       (shard_runs_ahead(g->shard) || replica_lacks_entries(g->replica));
+        r.lacks_entries = !replica_is_leader(g->replica) && replica_lacks_entries(g->replica);
         r.applied = shard_coordinated_index(g->shard);
         r.steps = shard_apply_steps(g->shard);
         r.is_inside = shard_is_coordinating_entry(g->shard);

@@ -691,7 +691,7 @@ static enum status on_received(struct channel *c, uint32_t node, struct bytes me
     struct feed *f = &n->feeds[m.group - 1];
     struct source *s = source_at(f, node);
     bool is_request = m.type == FEED_LISTEN || m.type == FEED_FOLLOW;
-    if (is_request && !f->is_here) {
+    if (is_request && (!f->is_here || n->options.look(n->options.owner, m.group).lacks_entries)) {
         (void)send_to(n, f, node, FEED_END, m.token);
     } else if (is_request) {
         set_listener(n, f, node, m.token);

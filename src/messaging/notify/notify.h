@@ -29,6 +29,7 @@ struct notify;
 struct notify_replica {
     bool is_here;       /* It exists, has caught up once or is newborn, and is not leaving. */
     bool may_leave;     /* It is not to vote, so any map may take it away. */
+    bool lacks_entries; /* It may await a snapshot, so a feed that began at it could stall. */
     bool is_behind;     /* It lags, and may come to need a snapshot. */
     bool has_leader;    /* It leads, or takes the entries of a leader. */
     bool has_backlog;   /* Some committed entry is not applied, or is known to be missing. */

@@ -23,6 +23,21 @@ TEST(nothing_is_watched_without_a_listener)
     world_stop(w);
 }
 
+TEST(no_feed_begins_at_a_replica_that_lacks_entries)
+{
+    struct world *w = world_start();
+    struct user u;
+    track(w, &u, &w->far, TRACKING_BCAST);
+    w->near.replica.lacks_entries = true;
+    reconnect(w, LEVEL_NEWEST);
+    CHECK(!notify_ask(w->far.notify));
+    w->near.replica.lacks_entries = false;
+    pass_ticks(w, 2);
+    CHECK(notify_ask(w->far.notify));
+    leave(&u);
+    world_stop(w);
+}
+
 TEST(a_gap_of_the_replica_reaches_both_nodes)
 {
     struct world *w = world_start();
