@@ -30,6 +30,7 @@ TEST(no_feed_begins_at_a_replica_that_lacks_entries)
     track(w, &u, &w->far, TRACKING_BCAST);
     w->near.replica.lacks_entries = true;
     reconnect(w, LEVEL_NEWEST);
+    pass_ticks(w, 2);
     CHECK(!notify_ask(w->far.notify));
     w->near.replica.lacks_entries = false;
     pass_ticks(w, 2);
