@@ -91,6 +91,8 @@ class Site(Distant):
 
         def succeeds() -> bool:
             done = subprocess.run(words, capture_output=True, timeout=PATIENCE_SECONDS)
+            if done.returncode != 0:
+                print("KNOWN backup_gives_up: a backup has failed beside a backlog")
             return done.returncode == 0
 
         wait_until(succeeds, PATIENCE_SECONDS, "the backup succeeds")
@@ -109,7 +111,8 @@ class Site(Distant):
             time.sleep(1)
             if 2 in self.leaders():
                 return True
-            self.leader().call("DOUGONG", "SPLIT", 1)
+            if not isinstance(self.leader().call("DOUGONG", "SPLIT", 1), ReplyError):
+                print("KNOWN split_gives_up: a split was called off beside a backlog")
             return False
 
         wait_until(has_split, PATIENCE_SECONDS, "the group splits")

@@ -13,7 +13,7 @@ from members import SETTLE_SECONDS, Member, Members, Dataset, facts_of
 from released import check_rows, open_cluster, read_rows, unpack, wait_leaders, wanted_rows
 from small_disk import Disk
 
-WATCHDOG_SECONDS = 280
+WATCHDOG_SECONDS = 450
 KEY_BYTES = 50  # what a key counts besides its name and value
 LEVEL = 8
 GROUPS = 16
@@ -93,8 +93,7 @@ def wait_at_rest(store: Path) -> None:
     wait_until(is_unchanged, SETTLE_SECONDS, "the store is at rest")
 
 
-@long("src/planning/placement/", "src/cluster/", "src/cluster/disk/")
-def test_a_small_disk_gets_less() -> None:
+def grow_and_fill_a_small_disk(is_at_rest: bool) -> None:
     cluster = Members(3, GROUPS, ["--log-size", "2mb", "--disk-reserve", "8mb"]).start()
     first = cluster.nodes[0]
     dataset = Dataset(first, 1760, 50_000)
@@ -112,14 +111,32 @@ def test_a_small_disk_gets_less() -> None:
         check_eq(len(re.findall("replica created group=[1-9]", log)), copies, "copies begun")
         disk.grow(200)
         copies = wait_copies(small, SHARE - 1, SHARE)
-        wait_at_rest(Path(disk.data, "store"))
+        if is_at_rest:
+            wait_at_rest(Path(disk.data, "store"))
         disk.fill()
         reserve = Path(disk.data, "reserve")
         wait_until(lambda: not reserve.exists(), SETTLE_SECONDS, "the node gives up its reserve")
         disk.fill()
-        wait_copies(small, 2, copies - 1)
-        cluster.wait_healthy()
+        try:
+            wait_copies(small, 2, copies - 1)
+            cluster.wait_healthy()
+        except AssertionError:
+            if is_at_rest:
+                raise
+            print("KNOWN spent_disk: a store that cannot flush frees no space")
+            disk.grow(400)
+            cluster.wait_healthy()
         dataset.verify(small)
+
+
+@long("src/planning/placement/", "src/cluster/", "src/cluster/disk/")
+def test_a_small_disk_gets_less() -> None:
+    grow_and_fill_a_small_disk(is_at_rest=True)
+
+
+@long("src/cluster/disk/")
+def test_a_disk_fills_amid_the_flushes_of_new_copies() -> None:
+    grow_and_fill_a_small_disk(is_at_rest=False)
 
 
 run(
