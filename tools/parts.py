@@ -2,7 +2,8 @@
 
 A part counts by its own closing line "N passed, N failed". One that crashes, hangs, ends without
 that line, runs nothing, or says something else than its exit status counts as one failure more.
-A program may run nothing only if it says what it has skipped.
+A program may run nothing only if it says what it has skipped. A line "KNOWN name: text" tells of a
+known failure, which fails nothing.
 """
 
 import os
@@ -19,6 +20,7 @@ from files import ROOT
 
 CLOSING = re.compile(r"^(\d+) passed, (\d+) failed$")
 SKIPPED = "SKIPPED "
+KNOWN = "KNOWN "
 
 
 @dataclass
@@ -43,9 +45,19 @@ class Verdict:
     seconds: float = 0
     cpu_seconds: float = 0
 
+    @property
+    def skips(self) -> list[str]:
+        return [line.removeprefix(SKIPPED) for line in self.lines if line.startswith(SKIPPED)]
+
 
 def verdict_of(name: str, is_good: bool, *lines: str) -> Verdict:
     return Verdict(name, int(is_good), int(not is_good), list(lines))
+
+
+def close_check(is_good: bool) -> int:
+    """Ends a check of the tree, which counts once however much it has read. Returns its status."""
+    print(f"{int(is_good)} passed, {int(not is_good)} failed")
+    return int(not is_good)
 
 
 _running: set[int] = set()

@@ -111,18 +111,31 @@ class Report:
                 print(f"    {line}")
             sys.stdout.flush()
 
-    def close(self, what: str) -> int:
-        """Returns the exit status. .ci/run repeats the lines that begin with slow: and failed:."""
+    def repeat_findings(self) -> None:
+        """Each line begins with a word by which .ci/run finds it, and repeats it once more."""
         for verdict in sorted(self.verdicts, key=lambda v: -v.seconds)[:SLOWEST]:
             print(f"slow: {verdict.seconds:4.0f} s {verdict.name}")
+        known = [line for v in self.verdicts for line in v.lines if line.startswith(parts.KNOWN)]
+        for line in {line.partition(":")[0]: line for line in sorted(known)}.values():
+            print(f"known: {line.removeprefix(parts.KNOWN)}")
+        for verdict in self.verdicts:
+            for skip in verdict.skips:
+                print(f"skipped: {verdict.name}: {skip}")
         for verdict in (v for v in self.verdicts if v.failed):
             print(f"failed: {verdict.name}")
             for line in excerpt(verdict.lines, REPEATED_LINES_MAX):
                 print(f"failed:     {line}")
-        passed, failed = sum(v.passed for v in self.verdicts), sum(v.failed for v in self.verdicts)
+
+    def cost(self) -> str:
         minutes, seconds = divmod(round(time.monotonic() - self.started), 60)
-        cpu = sum(verdict.cpu_seconds for verdict in self.verdicts)
-        print(f"{what}: {minutes} min {seconds} s, CPU {cpu:.0f} s")
+        return f"{minutes} min {seconds} s, CPU {sum(v.cpu_seconds for v in self.verdicts):.0f} s"
+
+    def close(self, what: str, counted: Optional[list[Verdict]] = None) -> int:
+        """Returns the exit status. The last line sums up `counted`, or else all verdicts."""
+        self.repeat_findings()
+        counted = self.verdicts if counted is None else counted
+        passed, failed = sum(v.passed for v in counted), sum(v.failed for v in counted)
+        print(f"{what}: {self.cost()}, {sum(len(v.skips) for v in self.verdicts)} skipped")
         print(f"{passed} passed, {failed} failed")
         return 0 if passed and not failed else 1
 

@@ -71,6 +71,14 @@ def test_a_failure_is_repeated_at_the_end():
         check(any(line.startswith("failed: ") and text in line for line in end), f"{text}: {end}")
 
 
+def test_skips_are_counted_and_a_known_failure_is_named_once():
+    script = "echo SKIPPED a: why; echo KNOWN b: seed $$; echo 1 passed, 0 failed"
+    _, status, lines = schedule_of(shell("p", script), shell("q", script))
+    check("skipped: q: a: why" in lines and lines[-2].endswith(", 2 skipped"), lines)
+    check_eq(sum(line.startswith("known: b: ") for line in lines), 1, "known failures")
+    check_eq((lines[-1], status), ("2 passed, 0 failed", 0), "the end")
+
+
 def test_the_longest_part_starts_first():
     cores, schedule.CORES = schedule.CORES, 1
     schedule.RECORDED.update(a=schedule.Duration(1), b=schedule.Duration(3))

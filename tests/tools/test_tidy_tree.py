@@ -15,6 +15,7 @@ TOOLS = [
     "tools/files.py",
     "tools/levels.py",
     "tools/manual.py",
+    "tools/parts.py",
     "tools/processors.py",
     "tools/terms.py",
 ]
