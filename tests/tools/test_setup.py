@@ -38,11 +38,13 @@ MOCKS = {
     "apt-get": r"""case $* in
         update*) echo lists >~/lists ;;
         indextargets*) cat ~/lists ;;
-        install*) printf '%s\n' "$@" >>~/installed ;;
+        --simulate*) cat ~/simulation ;;
+        install*--no-remove) printf '%s\n' "$@" >>~/installed; postinst ;;
         *print-uris*) echo "'file:/pool/r/raft/libraft-dev_0.18.1_arm64.deb' name 1" ;;
         *) cat ~/build/*/apt/sources/* >>~/calls; exit 100 ;; esac""",
+    "systemctl": 'echo "$@" >>~/calls',
     "apt-helper": 'echo "$5" >>~/calls; exit 100',
-    **dict.fromkeys("gcc g++ git clang clang++ ld.lld redis-cli".split(), ""),
+    **dict.fromkeys("gcc g++ git clang clang++ ld.lld redis-cli postinst".split(), ""),
 }
 STATIC = {"raft": "0.22.1", "lua-5.1": "5.1.5", "lua5.1-bitop": "1.0.2"}
 # Each has the least version that the build takes, so the scripts must agree with meson.build.
@@ -59,11 +61,13 @@ class System:
         self.folder = tempfile.TemporaryDirectory()
         self.root = Path(self.folder.name)
         self.write("etc/os-release", release)
-        for name in ("calls", "installed", "lists", "offered", "etc/apt/sources.list.d/no.list"):
+        self.write("etc/apt/sources.list.d/no.list", "")
+        for name in ("calls", "installed", "lists", "offered", "simulation"):
             self.write(name, "")
         for name in SCRIPTS:
             first, text = (ROOT / name).read_text().split("\n", 1)
             text = re.sub(r"/usr/(s?bin|lib/apt)\b", f"{self.root}/bin", text)
+            text = re.sub(r"\{/etc,.*?\}", "/etc", text)
             self.write(name, first + "\n" + text.replace("/etc/", f"{self.root}/etc/"))
         for name, script in MOCKS.items():
             self.mock(name, script)
@@ -176,6 +180,23 @@ def test_debian_12_leaves_nothing_out() -> None:
     check_says(system.read("installed"), "\nclang\n", "libraft-dev/bookworm-backports")
     source = system.read("etc/apt/sources.list.d/dougong-backports.list")
     check_eq(source, "deb file:/debian bookworm-backports main", "the new source")
+
+
+def test_no_package_is_removed() -> None:
+    system = System("ID=debian\nVERSION_CODENAME=trixie")
+    system.write("simulation", "Remv mysql-server [8.0]\nInst mariadb-server-core (10.11)")
+    check_says(system.setup("long", status=1), "would have to remove: mysql-server.")
+    check_eq(system.read("installed"), "", "installed")
+
+
+def test_only_new_units_are_disabled_even_after_a_failure() -> None:
+    for status in (0, 1):
+        system = System("ID=debian\nVERSION_CODENAME=trixie")
+        system.write("etc/systemd/system/postgresql.service", "")
+        system.mock("postinst", f": >~/etc/systemd/system/haproxy.service; exit {status}")
+        system.setup("--packages", "long", status=status)
+        check_eq(system.read("calls").splitlines(), ["sudo", "disable haproxy"], "calls")
+        check(not (system.root / "bin/policy-rc.d").exists(), "services stay forbidden")
 
 
 def test_another_source_is_not_built() -> None:
