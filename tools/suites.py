@@ -1,0 +1,294 @@
+"""The suites of tests, of which tools/run-tests makes its tiers."""
+
+import os
+import re
+import sys
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+import changes
+import schedule
+import seeds
+from files import ROOT
+from parts import SKIPPED, Part, Verdict
+
+TREE = [
+    ["tools/check-layers"],
+    ["tools/tidy-tree"],
+    ["tools/commands-doc", "--check"],
+    ["tools/reference-doc", "--check"],
+    ["tools/mutants", "--fit"],
+]
+QUICK_CPU_SECONDS = 0.8  # `quick` leaves out the unit tests that compute for longer.
+DIFFERENTIAL_SEQUENCES = {"quick": 20, "test": 30, "long": 500}  # Each has about 90 commands.
+# Recording each allocation's whole stack costs a sixth of the time. A run by hand still shows it.
+SHORT_STACKS = {"ASAN_OPTIONS": "malloc_context_size=5"}
+# The sanitizer holds back 256 MB of freed memory, and each page of that costs a fault.
+SAMPLED = {"DOUGONG_TIER": "test", "ASAN_OPTIONS": "malloc_context_size=5:quarantine_size_mb=32"}
+# Debian's interpreter has the clients' packages, and needs a third less time than a self-built one.
+PYTHON = "/usr/bin/python3"
+GUESSED_SECONDS = {"test": 3, "full": 10, "long": 20}
+# `make test` plays a sample of these, so CI plays all after a change to one.
+PLAYED_PAGES = ["docs/build/", "tests/commands/pages/"]
+FUZZ_RUNS = 100_000
+# The inputs of these take longer.
+FUZZ_RUNS_OF = {
+    "acl": 40_000,
+    "backup": 10_000,
+    "clients": 5000,
+    "config": 10_000,
+    "tls": 500,
+    "zookeeper": 2000,
+}
+MUTANTS_SECONDS = 3600
+# These tests of crashes, damage and full disks run once more with encryption at rest.
+ALSO_ENCRYPTED = re.compile(
+    r"process/disks/test_(damage|disk|disk_freed|durability|pages_freed|quota)\.py"
+    r"|unit/storage/store/test_(damaged_tables|engine|engine_rocks|store_random|store_sync)\.c"
+)
+DATA_KEY = {"DOUGONG_DATA_KEY_COMMAND": "echo the key of the tests"}
+CIPHERS = [
+    "src/security/cipher/",
+    "src/storage/log/log_cipher",
+    "src/storage/store/file_cipher",
+    "src/storage/store/engine_rocks",
+]
+# These unit tests run once more with the largest pages of arm64, as their code maps memory.
+MAPS_MEMORY = re.compile(
+    r"unit/program/(main|verbs)/"
+    r"|/(base/test_fiber|sandbox/test_(bounds|sandbox)|store/test_engine)\.c"
+)
+BOTH_PROCESSORS_SECONDS = 300
+LARGE_PAGES = {"QEMU_PAGESIZE": "65536"}
+
+
+@dataclass
+class Suite:
+    """Parts that are chosen together, and may be judged together afterwards."""
+
+    name: str
+    parts: list[Part]
+    sources: Sequence[str] = ()  # A change here makes CI run it.
+    needs: str = ""  # This target of the Makefile is built only if the suite is chosen.
+    judge: Callable[[list[Verdict]], Iterable[Verdict]] = lambda verdicts: ()
+    path: str = ""  # This file has the tests.
+
+
+def single(part: Part, sources: Sequence[str] = (), needs: str = "", path: str = "") -> Suite:
+    return Suite(part.name, [part], sources, needs, path=path)
+
+
+def found(pattern: str) -> list[Path]:
+    """Nothing to run is an error, as it would pass for ever."""
+    paths = sorted(path.relative_to(ROOT) for path in ROOT.glob(pattern))
+    if not paths:
+        sys.exit(f"run-tests: there is no {pattern}")
+    return paths
+
+
+def tree() -> Iterator[Suite]:
+    scripts = found("tests/tools/test_*.py") + found("tests/models/test_*.py")
+    for argv in TREE + [[str(path)] for path in scripts]:
+        yield single(Part(f"tree {Path(argv[0]).name}", argv), path=argv[0])
+
+
+def unit(tier: str, build: str = seeds.CHECKED) -> Iterator[Suite]:
+    """Programs are named after their sources, so that one left from an old build does not run."""
+    for source in found("tests/unit/**/test_*.c"):
+        name = source.stem.replace("test_", f"test_{source.parent.name}_", 1)
+        # Whole clusters take four times as long with sanitizers, so only the long tier has those.
+        has_clusters = source.parent.name == "sim"
+        is_spared = has_clusters and tier != "long" and build == seeds.CHECKED
+        folder = seeds.FAST if is_spared else build
+        part = Part(f"unit {name}", [f"{folder}/tests/unit/{name}"], env=SAMPLED)
+        if tier == "long":
+            if has_clusters or re.search(r"LONG_TEST|sample_or_all", (ROOT / source).read_text()):
+                env = {**SHORT_STACKS, "DOUGONG_TIER": tier}
+                part = Part(
+                    f"{part.name}, long", part.argv, env=env, guessed_seconds=GUESSED_SECONDS[tier]
+                )
+                room = f"src/{source.parent.relative_to('tests/unit')}/"
+                yield single(part, [str(source), *([room] if (ROOT / room).is_dir() else [])])
+        elif tier == "test" or schedule.recorded(part).cpu_seconds < QUICK_CPU_SECONDS:
+            yield single(part, path=str(source))
+
+
+def simulated(plan: seeds.Plan, parts: list[Part], has_quotas: bool = False) -> Suite:
+    def judge(verdicts: list[Verdict]) -> Iterator[Verdict]:
+        if plan.checked:
+            yield seeds.same_traces(plan, verdicts)
+        if has_quotas:
+            yield from seeds.quotas(plan, verdicts)
+
+    return Suite(f"{plan.title}, from {plan.seeds[0]}", parts, plan.sources, judge=judge)
+
+
+def sim(tier: str) -> Iterator[Suite]:
+    for plan in seeds.PLANS:
+        if tier in ("long", "changed"):
+            for piece in seeds.in_pieces(plan) if tier == "changed" else [plan]:
+                yield simulated(piece, seeds.all_seeds(piece), has_quotas=True)
+        elif some := plan.quick if tier == "quick" else seeds.sample(plan):
+            if tier != "test" or not seeds.is_checked_by_make_test(plan):
+                plan = replace(plan, checked=0)
+            yield simulated(plan, seeds.one_by_one(plan, some))
+    for name, seed in seeds.pinned() if tier in ("long", "changed") else []:
+        part = seeds.part("sim pinned", seeds.FAST, name, range(seed, seed + 1))
+        yield Suite(f"{part.name} {part.detail}", [part], ["tests/seeds.txt"])
+
+
+def scale() -> Suite:
+    part = Part("sim with 256 nodes", [f"{seeds.FAST}/dougong-scale", "64", "256"], shown="^nodes=")
+    return single(
+        part,
+        ["sim/measure/", "src/cluster/", "src/replication/peer/", "src/messaging/pubsub/"],
+        "build-scale",
+    )
+
+
+def soak(wanted: range) -> list[Suite]:
+    """A tenth of the seeds also runs with sanitizers."""
+    plan = seeds.Plan("", wanted, sample=0, checked=len(wanted) // 10 + 1)
+    return [simulated(plan, seeds.all_seeds(plan))]
+
+
+def tiers_in(source: str) -> dict[str, list[str]]:
+    """A file of process tests belongs to each tier of which it has a test. Returns these tiers,
+    with the sources that its marks name (`long` in tests/process/lib.py)."""
+    tiers: dict[str, list[str]] = {}
+    for decorators in re.findall(r"\n((?:@.*\n(?:[ )].*\n)*)*)def test_", source):
+        mark = re.search(r"@long\(([^)]*)\)", decorators)
+        sources = re.findall(r'"(.*?)"', mark[1]) if mark else []
+        tiers.setdefault("long" if mark else "test", []).extend(sources)
+    return (tiers or {"test": []}) | ({"full": []} if "sample_or_all" in source else {})
+
+
+def process(tier: str) -> Iterator[Suite]:
+    for path in found("tests/process/*/test_*.py") + found("tests/clients/test_*.py"):
+        source = (ROOT / path).read_text()
+        tiers = tiers_in(source)
+        if tier not in tiers:
+            continue
+        name = f"{path.parts[1]} {path.name}" + ("" if tier == "test" else f", {tier}")
+        shown = f"^{SKIPPED}|longest turns" if tier == "long" else None
+        part = Part(
+            name,
+            [PYTHON, str(path)],
+            env={"DOUGONG_TIER": tier},
+            starts_nodes=True,
+            shown=shown,
+            guessed_seconds=GUESSED_SECONDS[tier],
+        )
+        needs = "build-released" if tier == "long" and "binary_of" in source else ""
+        modules = re.findall(r"(?m)^from ([\w.]+) ", source)
+        imported = [f"tests/process/{module.replace('.', '/')}.py" for module in modules]
+        helpers = [helper for helper in imported if (ROOT / helper).exists()]
+        helpers += PLAYED_PAGES if path.name == "test_manual.py" else []
+        yield single(part, [str(path), *helpers, *tiers.get("long", [])], needs, str(path))
+
+
+def encrypted(*suites: Suite) -> Iterator[Suite]:
+    for suite in (suite for suite in suites if ALSO_ENCRYPTED.search(suite.path)):
+        (part,) = suite.parts
+        seconds = schedule.recorded(part).seconds
+        name, env = f"{part.name}, encrypted", {**part.env, **DATA_KEY}
+        part = replace(part, name=name, env=env, guessed_seconds=seconds)
+        yield single(part, [suite.path, *CIPHERS], suite.needs)
+
+
+def differential(tier: str) -> Iterator[Suite]:
+    """The same commands go to redis-server and to Dougong."""
+    program = [PYTHON, "tests/differential/run"]
+    argv = [*program, "--sequences", str(DIFFERENTIAL_SEQUENCES[tier])]
+    argv += ["--strict-known"] if tier == "long" else []
+    argv += ["--suite", "general"] if tier == "quick" else []
+    part = Part(f"differential, {tier}", argv, starts_nodes=True)
+    yield single(part, ["tests/differential/", "src/command/", "src/model/data/"])
+    if tier == "test":
+        yield single(Part("differential, itself", [*program, "--self-test"], starts_nodes=True))
+
+
+def arm64() -> Iterator[Suite]:
+    for suite in unit("test", seeds.ARM64):
+        (part,) = suite.parts
+        seconds = schedule.recorded(part).cpu_seconds * seeds.EMULATION_FACTOR
+        env = part.env | {"DOUGONG_SLOWDOWN": str(seeds.EMULATION_FACTOR)}
+        part = replace(part, name=f"{part.name}, arm64", guessed_seconds=seconds, env=env)
+        yield single(part)
+        if MAPS_MEMORY.search(suite.path):
+            yield single(replace(part, name=f"{part.name}, 64 KiB", env=part.env | LARGE_PAGES))
+    for plan in seeds.ON_BOTH_PROCESSORS:
+        builds = (seeds.FAST, seeds.ARM64)
+        both = [seeds.part(plan.title, build, plan.name, plan.seeds) for build in builds]
+        # The machine's openssl.cnf may choose other handshakes than the sysroot's.
+        yield simulated(plan, [replace(each, env={"OPENSSL_CONF": os.devnull}) for each in both])
+    argv = [PYTHON, "tests/arm64/test_processors.py"]
+    part = Part("both processors", argv, env=SAMPLED, starts_nodes=True, shown=".")
+    yield single(replace(part, guessed_seconds=BOTH_PROCESSORS_SECONDS))
+
+
+def fuzzers() -> list[str]:
+    return [path.stem.removeprefix("fuzz_") for path in found("fuzz/fuzz_*.c")]
+
+
+def corpus(name: str) -> list[str]:
+    return [str(path) for path in found(f"fuzz/corpus/{name}/*")]
+
+
+def replay() -> Iterator[Suite]:
+    for name in fuzzers():
+        argv = [f"build/check/fuzz/fuzz_{name}", *corpus(name)]
+        yield single(Part(f"corpus {name}", argv, has_closing_line=False))
+
+
+def fuzz(seconds: int = 0) -> Iterator[Suite]:
+    """A search for some seconds goes on from what the last one found. Without a time, the same
+    inputs are tried each time: files are named, as folders are read in the file system's order, and
+    compared values give no hints, as they include addresses."""
+    for name in fuzzers():
+        # Lines of progress would push the cause of a failure out of the excerpt.
+        argv = [f"build/fuzz/fuzz/fuzz_{name}", "-verbosity=0", "-print_funcs=0", "-max_len=4096"]
+        argv += ["-timeout=60", f"-artifact_prefix=build/fuzz-{name}-"]
+        if seconds:
+            (ROOT / "build/fuzz-found" / name).mkdir(parents=True, exist_ok=True)
+            argv += [
+                f"-max_total_time={seconds}",
+                f"build/fuzz-found/{name}",
+                f"fuzz/corpus/{name}",
+            ]
+        else:
+            argv += [f"-runs={FUZZ_RUNS_OF.get(name, FUZZ_RUNS)}", "-seed=1", "-use_cmp=0"]
+            argv += ["-seed_inputs=" + ",".join(corpus(name))]
+        limit = seconds + schedule.HANG_SECONDS_MIN
+        source = f"fuzz/fuzz_{name}.c"
+        headers = re.findall(r'#include "([\w/]+)\.h"', (ROOT / source).read_text())
+        sources = [source, f"fuzz/corpus/{name}/"]
+        sources += [f"src/{header}." for header in headers if (ROOT / f"src/{header}.h").exists()]
+        part = Part(
+            f"fuzz {name}",
+            argv,
+            has_closing_line=False,
+            seconds=limit,
+            guessed_seconds=GUESSED_SECONDS["long"],
+        )
+        yield single(part, sources, "build-fuzz")
+
+
+def mutants(*options: str) -> Suite:
+    argv = ["tools/mutants", *options]
+    name = " ".join(["mutants", *options])
+    return single(Part(name, argv, starts_nodes=True, shown="^make test ", seconds=MUTANTS_SECONDS))
+
+
+def long(tier: str) -> list[Suite]:
+    sampled = [*unit("long"), *process("full")]
+    sampled += encrypted(*unit("test"), *process("test"), *process("long"))
+    return [*sampled, *sim(tier), scale(), *process("long"), *differential("long"), *fuzz()]
+
+
+def planted() -> Iterator[Suite]:
+    for path in found("tests/mutants/*.mutant"):
+        name, cost, sources, _ = changes.candidate_of_mutant(ROOT / path)
+        argv = ["tools/mutants", str(path)]
+        yield single(Part(f"mutant {name}", argv, starts_nodes=True, guessed_seconds=cost), sources)
