@@ -3,7 +3,7 @@
 #   build/trained/ the same with profile-guided optimization, as in the package
 #   build/check/   tests and simulator (clang, sanitizers, slow checks)
 #   build/fuzz/    fuzzing (the same, and coverage marks)
-#   build/sim/     simulator, node of `make test`, planted defects (gcc, slow checks)
+#   build/sim/     all of `make test`, simulator, planted defects (gcc, slow checks)
 #   build/rates/   simulator that measures rates (gcc, counts basic blocks)
 #   build/threads/ the program with the thread sanitizer (clang)
 #   build/arm64/   cross builds, with the libraries of build/sysroot/
@@ -47,7 +47,7 @@ CONFIGURE_check = $(CLANG) meson setup build/check \
 	-Dprograms=node,sim,unit,fuzz $(SANITIZED)
 CONFIGURE_fuzz = $(CLANG) meson setup build/fuzz -Dprograms=fuzz $(SANITIZED)
 CONFIGURE_threads = $(CLANG) meson setup build/threads -Dprograms=node,unit \
-	-Doptimization=1 -Db_sanitize=thread -Db_lundef=false
+	-Doptimization=1 -Dc_args=-g1 -Dcpp_args=-g1 -Db_sanitize=thread -Db_lundef=false
 CONFIGURE_sim = $(GCC) meson setup build/sim -Dprograms=sim,node,unit -Dslow_checks=true \
 	-Dwerror=false
 CONFIGURE_rates = $(GCC) meson setup build/rates -Dprograms=sim -Dcount_blocks=true \
@@ -73,7 +73,8 @@ endef
 .PHONY: help setup build build-check build-sim build-all install run quick test test-long test-changed \
 	sim soak mutants fuzz bench fmt lint clean deb package-test build-for-prefix build-fuzz build-scale \
 	build-released test-threads build-trained image image-files image-test build-tests test-for \
-	lint-changed docs build-rates program dist dist-sources dist-test kubernetes-test arm64-test
+	lint-changed docs build-rates program dist dist-sources dist-test kubernetes-test arm64-test \
+	build-unit test-more build-threads
 
 help:
 	@echo 'make run                  build, then run three nodes on 127.0.0.1:$(PORT) and up'
@@ -128,6 +129,9 @@ build-check: setup-check
 build-fuzz: setup-check
 	$(call build,build/fuzz,fuzz,fuzzers)
 
+build-threads: setup-check
+	$(call build,build/threads,threads,dougong tests/unit/test_adapters_uv_io)
+
 build-sim: setup
 	$(call build,build/sim,sim,dougong-sim)
 
@@ -141,6 +145,9 @@ build-rates: setup
 build-released: setup
 	@for level in $(RELEASES); do \
 		tools/build-released $$level >/dev/null || [ $$? -eq 77 ] || exit 1; done
+
+build-unit: setup-test
+	$(call build,build/sim,sim,all unit-tests)
 
 build-tests: build-check
 	$(call build,build/sim,sim)
@@ -191,7 +198,7 @@ dist-test: setup-dist-test dist
 
 # DOUGONG_ARM64 may name a program for arm64 that is built already.
 package-test: setup-package-test image-test dist-test
-	@DEBIAN='$(DEBIAN)' tests/package/test_package.py
+	@DEBIAN='$(DEBIAN)' MORE='$(MORE)' tests/package/test_package.py
 	@if dpkg --compare-versions "$$(uname -r | cut -d. -f1,2)" lt 6.7; then \
 		echo 'SKIPPED the archive under qemu: tools/emulate needs Linux 6.7'; \
 	elif [ "$$(uname -m)" = x86_64 ]; then \
@@ -200,15 +207,18 @@ package-test: setup-package-test image-test dist-test
 run: build
 	@exec $(BUILD)/dougong local --nodes 3 --data build/run --port $(PORT)
 
-test-for: setup-test
+test-for: setup-more
 	$(call build,build/sim,sim,build.ninja)
 	@tools/run-tests for --file '$(FILE)' $(if $(ALL),--all)
 
 quick: build-tests
 	@tools/run-tests quick
 
-test: setup-test build-tests
+test: setup-test build-unit
 	@tools/run-tests test
+
+test-more: setup-more build-tests
+	@tools/run-tests more
 
 test-long: setup-long build-all
 	@tools/run-tests long
@@ -222,9 +232,8 @@ arm64-test: setup-arm64-test setup-cross-arm64
 	$(call build,build/arm64/sim,arm64_sim,dougong dougong-sim unit-tests)
 	@tools/emulate arm64 tools/run-tests arm64 $(ONLY)
 
-test-threads: setup-test setup-check
-	$(call build,build/threads,threads,dougong tests/unit/test_adapters_uv_io)
-	@tools/test-threads
+test-threads: setup-test build-threads
+	@tools/run-tests threads
 
 sim: build-sim
 	@exec build/sim/dougong-sim run --seed $(SEED) $(if $(PLAN),--plan $(PLAN)) \

@@ -34,6 +34,7 @@ class Part:
     shown: Optional[str] = None  # Lines with this pattern are printed even if it passes.
     seconds: Optional[float] = None  # It hangs after so long. None leaves that to the schedule.
     guessed_seconds: float = 0  # This stands in for a duration that is not recorded.
+    like: Optional["Part"] = None  # The duration of this part is a better guess.
 
 
 @dataclass

@@ -56,7 +56,8 @@ RECORDED = read_durations()
 
 
 def recorded(part: Part) -> Duration:
-    return RECORDED.get(part.name, Duration(part.guessed_seconds, part.guessed_seconds))
+    guess = Duration(part.guessed_seconds, part.guessed_seconds)
+    return RECORDED.get(part.name, recorded(part.like) if part.like else guess)
 
 
 def record(ran: list[tuple[Part, Verdict]]) -> None:

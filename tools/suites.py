@@ -10,7 +10,7 @@ from pathlib import Path
 import changes
 import schedule
 import seeds
-from files import ROOT
+from files import ROOT, lines_of
 from parts import SKIPPED, Part, Verdict
 
 TREE = [
@@ -20,8 +20,9 @@ TREE = [
     ["tools/reference-doc", "--check"],
     ["tools/mutants", "--fit"],
 ]
+FEATURES = ROOT / "tests/features.txt"
 QUICK_CPU_SECONDS = 0.8  # `quick` leaves out the unit tests that compute for longer.
-DIFFERENTIAL_SEQUENCES = {"quick": 20, "test": 30, "long": 500}  # Each has about 90 commands.
+DIFFERENTIAL_SEQUENCES = {"quick": 20, "test": 30, "more": 30, "long": 500}  # Each has about 90 commands.
 # Recording each allocation's whole stack costs a sixth of the time. A run by hand still shows it.
 SHORT_STACKS = {"ASAN_OPTIONS": "malloc_context_size=5"}
 # The sanitizer holds back 256 MB of freed memory, and each page of that costs a fault.
@@ -54,6 +55,11 @@ CIPHERS = [
     "src/storage/store/file_cipher",
     "src/storage/store/engine_rocks",
 ]
+# These tests of sockets run once more with I/O threads and the thread sanitizer.
+ALSO_WITH_THREADS = re.compile(
+    r"process/\w+/test_(io_threads|tls|clients_commands|stopping|blocking\w*|pubsub\w*|write_first"
+    r"|listen|gone)\.py|unit/adapters/test_uv_io\.c"
+)
 # These unit tests run once more with the largest pages of arm64, as their code maps memory.
 MAPS_MEMORY = re.compile(
     r"unit/program/(main|verbs)/"
@@ -77,6 +83,14 @@ class Suite:
 
 def single(part: Part, sources: Sequence[str] = (), needs: str = "", path: str = "") -> Suite:
     return Suite(part.name, [part], sources, needs, path=path)
+
+
+def variant(suite: Suite, label: str, words: Sequence[str] = (), **env: str) -> Suite:
+    """Returns a suite of one part under another name, with more arguments or variables."""
+    (part,) = suite.parts
+    name = f"{part.name}, {label}"
+    part = replace(part, name=name, argv=[*part.argv, *words], env=part.env | env, like=part)
+    return replace(suite, name=name, parts=[part])
 
 
 def found(pattern: str) -> list[Path]:
@@ -130,9 +144,11 @@ def sim(tier: str) -> Iterator[Suite]:
             for piece in seeds.in_pieces(plan) if tier == "changed" else [plan]:
                 yield simulated(piece, seeds.all_seeds(piece), has_quotas=True)
         elif some := plan.quick if tier == "quick" else seeds.sample(plan):
-            if tier != "test" or not seeds.is_checked_by_make_test(plan):
+            if tier != "checked":
                 plan = replace(plan, checked=0)
-            yield simulated(plan, seeds.one_by_one(plan, some))
+                yield simulated(plan, seeds.one_by_one(plan, some))
+            elif seeds.is_checked_by_make_test(plan):
+                yield simulated(plan, seeds.one_by_one(plan, some[:1]))
     for name, seed in seeds.pinned() if tier in ("long", "changed") else []:
         part = seeds.part("sim pinned", seeds.FAST, name, range(seed, seed + 1))
         yield Suite(f"{part.name} {part.detail}", [part], ["tests/seeds.txt"])
@@ -188,13 +204,30 @@ def process(tier: str) -> Iterator[Suite]:
         yield single(part, [str(path), *helpers, *tiers.get("long", [])], needs, str(path))
 
 
+def divided_by_features() -> tuple[list[Suite], list[Suite]]:
+    """Returns the process tests that tests/features.txt names, and all others that are not long."""
+    others = {suite.path: suite for suite in process("test")}
+    named = []
+    for line in lines_of(FEATURES):
+        path, *words = line.partition(":")[2].split()
+        if (suite := others.pop(f"tests/{path}", None)) is None:
+            sys.exit(f"{FEATURES}: {path} has no short test, or is named twice")
+        named.append(variant(suite, "some", words) if words else suite)
+        if words:
+            others[suite.name] = variant(suite, "the others", ["--except", *words])
+    return named, list(others.values())
+
+
 def encrypted(*suites: Suite) -> Iterator[Suite]:
     for suite in (suite for suite in suites if ALSO_ENCRYPTED.search(suite.path)):
-        (part,) = suite.parts
-        seconds = schedule.recorded(part).seconds
-        name, env = f"{part.name}, encrypted", {**part.env, **DATA_KEY}
-        part = replace(part, name=name, env=env, guessed_seconds=seconds)
-        yield single(part, [suite.path, *CIPHERS], suite.needs)
+        yield replace(variant(suite, "encrypted", **DATA_KEY), sources=[suite.path, *CIPHERS])
+
+
+def threads() -> Iterator[Suite]:
+    for suite in [*unit("test", "build/threads"), *process("test")]:
+        if ALSO_WITH_THREADS.search(suite.path):
+            (part,) = variant(suite, "threads").parts
+            yield single(replace(part, argv=["tools/test-threads", *part.argv]))
 
 
 def differential(tier: str) -> Iterator[Suite]:
@@ -203,9 +236,10 @@ def differential(tier: str) -> Iterator[Suite]:
     argv = [*program, "--sequences", str(DIFFERENTIAL_SEQUENCES[tier])]
     argv += ["--strict-known"] if tier == "long" else []
     argv += ["--suite", "general"] if tier == "quick" else []
+    argv += {"test": ["--against", "7.0"], "more": ["--against", "later"]}.get(tier, [])
     part = Part(f"differential, {tier}", argv, starts_nodes=True)
     yield single(part, ["tests/differential/", "src/command/", "src/model/data/"])
-    if tier == "test":
+    if tier == "more":
         yield single(Part("differential, itself", [*program, "--self-test"], starts_nodes=True))
 
 
@@ -279,6 +313,18 @@ def mutants(*options: str) -> Suite:
     argv = ["tools/mutants", *options]
     name = " ".join(["mutants", *options])
     return single(Part(name, argv, starts_nodes=True, shown="^make test ", seconds=MUTANTS_SECONDS))
+
+
+def light() -> list[Suite]:
+    """These are the suites of `make test`, which need only build/sim and `tools/setup test`."""
+    units = [variant(suite, "gcc") for suite in unit("test", seeds.FAST)]
+    return [*tree(), *units, *sim("test"), *divided_by_features()[0], *differential("test")]
+
+
+def more() -> list[Suite]:
+    """These are the suites of `make test-more`. Unit tests run again, this time with sanitizers."""
+    units = [suite for suite in unit("test") if suite.parts[0].argv[0].startswith(seeds.CHECKED)]
+    return [*units, *sim("checked"), *replay(), *divided_by_features()[1], *differential("more")]
 
 
 def long(tier: str) -> list[Suite]:

@@ -45,7 +45,7 @@ class Postgres:
 
     def __init__(self, prepared_max: int, model: "Postgres | None") -> None:
         programs = sorted(Path("/usr/lib/postgresql").glob("*/bin/postgres"))
-        lib.check(programs, "PostgreSQL is not installed: tools/setup test")
+        lib.check(programs, "PostgreSQL is not installed: tools/setup more")
         self.programs = programs[-1].parent
         self.prepared_max = prepared_max
         self.folder = tempfile.mkdtemp(prefix="dougong-postgres-")

@@ -109,7 +109,7 @@ def test_the_settings_work_on_sqlite():
 @contextmanager
 def mariadb():
     """Yields the socket of a server of its own, whose database `shop` ignores case and accents."""
-    check(os.path.exists("/usr/sbin/mariadbd"), "MariaDB is not installed: tools/setup test")
+    check(os.path.exists("/usr/sbin/mariadbd"), "MariaDB is not installed: tools/setup more")
     data = Path(temp_dir())
     (data / "shop").mkdir()
     options = "--skip-grant-tables --skip-networking --innodb-log-file-size=4M --user=root"

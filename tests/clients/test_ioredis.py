@@ -67,7 +67,7 @@ def main():
     passed = failed = 0
     for package in packages:
         if not (HERE / "node_modules" / package).exists():
-            print(f"FAIL {package}: not installed: tools/setup test")
+            print(f"FAIL {package}: not installed: tools/setup more")
             failed += 1
             continue
         try:

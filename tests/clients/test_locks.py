@@ -16,7 +16,7 @@ try:
     from django_redis.cache import RedisCache
     from redis.exceptions import LockNotOwnedError
 except ImportError:
-    print("python3-django-redis is not installed: tools/setup test\n0 passed, 1 failed")
+    print("python3-django-redis is not installed: tools/setup more\n0 passed, 1 failed")
     sys.exit(1)
 
 ANSWER_SECONDS = 20

@@ -3,7 +3,8 @@
 
 One bare Debian builds the package. Another one is booted in a container without a network and
 installs it. The tests are the steps of one story and depend on each other. In a third one a user who
-has only sudo types the README's two commands. DEBIAN names the release.
+has only sudo types the README's two commands. DEBIAN names the release. With MORE=1 that user also
+runs `make test-more`.
 """
 
 import json
@@ -26,6 +27,7 @@ RELEASE = os.environ.get("DEBIAN") or HOST_RELEASE
 BASE = ROOT / "build/roots" / RELEASE
 COMMAND_SECONDS = 3600
 WAIT_SECONDS = 60
+TEST_PACKAGES_MAX = 40  # `make test` may add so many to those of `make run`.
 WATCHDOG_SECONDS = 900 + COMMAND_SECONDS
 ENVIRONMENT = {
     "PATH": "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
@@ -252,13 +254,19 @@ def test_a_user_with_sudo_types_the_two_commands() -> None:
         until redis-cli -p {port} SET a b 2>&1 | grep -x OK; do kill -0 $!; sleep 2; done
         kill $!
         wait
+        before=$(dpkg-query --show | wc -l) began=$(date +%s)
         make test
+        echo "added: $(($(dpkg-query --show | wc -l) - before)) packages"
+        echo "test: $(($(date +%s) - began)) s with set-up and build"
         tools/run-tests encrypted
+        {"make test-more" if os.environ.get("MORE") else ""}
         test -z "$(find . -user root)"
     """
-    for line in prepare(work / "newcomer", in_a_clone(script)).splitlines():
-        if re.search(r"^ +SKIPPED |^(test|encrypted): |^\d+ passed", line):
-            print(f"    {line.strip()}")
+    said = prepare(work / "newcomer", in_a_clone(script))
+    for line in re.findall(r"(?m)^(?:(?:skipped|added|test|encrypted|more): |\d+ passed).*", said):
+        print(f"    {line}")
+    (added,) = re.findall(r"(?m)^added: (\d+) packages", said)
+    check(int(added) <= TEST_PACKAGES_MAX, f"`make test` has installed {added} packages")
 
 
 def in_a_clone(script: str) -> str:

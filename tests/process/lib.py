@@ -417,13 +417,14 @@ def sample_or_all(sample, whole):
 
 
 def chosen(tests):
-    """Returns the tests of the wanted tier whose names contain a word of the command line."""
+    """Returns the tests of the wanted tier whose names contain a word of the command line, or
+    with --except the others."""
     tier, words = os.environ.get("DOUGONG_TIER"), sys.argv[1:] or [""]
     return [
         test
         for test in tests
         if (tier is None or (tier == "long") == hasattr(test, "is_long"))
-        and any(word in test.__name__.removeprefix("test_") for word in words)
+        and any(word in test.__name__.removeprefix("test_") for word in words) != ("--except" in words)
     ]
 
 

@@ -152,7 +152,7 @@ def test_a_relative_goes_on_without_what_it_lacks() -> None:
     own = "deb file:/mint wilma main\ndeb file:/ubuntu noble main universe"
     system.write("etc/apt/sources.list.d/official-package-repositories.list", own)
     for _ in range(2):
-        said = system.setup("test")
+        said = system.setup("more")
         check_says(said, "lack chromium valkey-server;", "build/django/4.2", "without its 7.0")
     installed = set(system.read("installed").split())
     check_eq(installed & {"chromium", "libraft-dev", "haproxy"}, {"haproxy"}, "installed")
@@ -165,7 +165,7 @@ def test_a_relative_goes_on_without_what_it_lacks() -> None:
 def test_testing_takes_other_releases_from_its_mirror() -> None:
     system = System("ID=debian\nVERSION_CODENAME=forky")
     system.write("etc/apt/sources.list", "deb file:/debian testing main")
-    system.setup("test")
+    system.setup("more")
     check_says(system.read("installed"), "libraft-dev")
     wanted = ["sudo", "deb file:/debian bookworm main", "deb-src file:/debian trixie main"]
     check_eq(system.read("calls").splitlines(), wanted, "calls")
@@ -180,6 +180,13 @@ def test_debian_12_leaves_nothing_out() -> None:
     check_says(system.read("installed"), "\nclang\n", "libraft-dev/bookworm-backports")
     source = system.read("etc/apt/sources.list.d/dougong-backports.list")
     check_eq(source, "deb file:/debian bookworm-backports main", "the new source")
+
+
+def test_make_test_needs_neither_clang_nor_clients() -> None:
+    system = System("ID=fedora")
+    system.remove("bin/clang", "bin/ld.lld")
+    check_eq(named_in(system.setup("test")), {"ip", "openssl", "pgrep"}, "what is missing")
+    check_says(system.setup("more", status=1), "clang", "javac")
 
 
 def test_no_package_is_removed() -> None:
