@@ -68,7 +68,7 @@ def check_clients(groups: int) -> None:
     check_says(
         tool(f"redis-cli -a secret --cluster check {HOST}:{port}"), "All 16384 slots covered"
     )
-    wait_until(lambda: cluster.call(other, "GET", "a"), SETTLE_SECONDS, "MOVED")
+    wait_until(lambda: "MOVED" in str(cluster.call(other, "GET", "a")), SETTLE_SECONDS, "MOVED")
     said = tool(f"redis-cli -c -p {port} -a secret", "SET a one\nMSET b two c three\nMGET a b c\n")
     check_says(said, "Redirected to slot", "one\ntwo\nthree")
 

@@ -370,6 +370,9 @@ def clean_up(kept=()):
 
 
 def check(condition, text):
+    """An error reply is a text that is not empty, and still proves nothing."""
+    if isinstance(condition, ReplyError):
+        raise AssertionError(f"{text}: {condition}")
     if not condition:
         raise AssertionError(text)
 
@@ -386,8 +389,9 @@ def shorten(value, size=300):
 
 def wait_until(condition, seconds, what):
     end = time.monotonic() + seconds
-    while not condition():
-        check(time.monotonic() < end, f"not within {seconds} s: {what}")
+    while not (result := condition()) or isinstance(result, ReplyError):
+        error = f": {result}" if result else ""
+        check(time.monotonic() < end, f"not within {seconds} s: {what}{error}")
         time.sleep(0.02)
 
 

@@ -78,7 +78,7 @@ def test_scan_uses_up_its_count() -> None:
     client.call("MSET", *[word for key in many for word in (key, 1)])
     check_one_call(few + many, "COUNT", 100_000)
     check_one_call(few, "COUNT", 100_000, "TYPE", "set")
-    check(client.call("SCAN", 0, "MATCH", "none")[0] != b"0", "COUNT bounds a search")
+    check(int(client.call("SCAN", 0, "MATCH", "none")[0]) != 0, "COUNT bounds a search")
     cursor, seen = None, []
     while cursor != b"0":
         cursor, page = client.call("SCAN", cursor or 0, "COUNT", 300)

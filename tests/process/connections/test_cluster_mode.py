@@ -226,7 +226,7 @@ def test_a_client_that_cannot_follow_is_served_in_the_end() -> None:
     cluster = shared()
     other = next(node for node in cluster.nodes if node is not cluster.master_of(slot_of("a")))
     with cluster.client(other) as client:
-        wait_until(lambda: client.call("GET", "a"), SETTLE_SECONDS, "MOVED")
+        wait_until(lambda: "MOVED" in str(client.call("GET", "a")), SETTLE_SECONDS, "MOVED")
         wait_until(lambda: client.call("GET", "a") is None, 2 * SETTLE_SECONDS, "an answer")
 
 

@@ -215,7 +215,7 @@ def test_verbs_pass_over_a_guest_and_a_full_node() -> None:
     guest = Server(node_options=["--join", f"{HOST}:{free_port()}"])
     guest.spawn()
     full, other, _ = Members(3, groups=1).start().nodes
-    wait_until(lambda: ask(guest.port, "PING"), WAIT_SECONDS, "the guest answers")
+    wait_until(lambda: bool(ask(guest.port, "PING")), WAIT_SECONDS, "the guest answers")
     nodes = ["--connect", f"{HOST}:{guest.port},{full.address()},{other.address()}"]
     check_says(tool(BINARY, "recover", "3", *nodes).stderr, "node 3 is not lost")
     file = f"{temp_dir()}/backup"

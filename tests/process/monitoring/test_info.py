@@ -174,7 +174,7 @@ def test_memory() -> None:
             ratio = float(info["mem_fragmentation_ratio"])
             check(1 <= ratio < 2, f"mem_fragmentation_ratio {ratio}")
             check_eq(dataset > 20 * 2000 * VALUE_BYTES, filled, f"a dataset of {dataset} bytes")
-        check(client.call("MEMORY", "STATS") != [], "MEMORY STATS")
+        check(client.call("MEMORY", "STATS"), "MEMORY STATS")
 
 
 if __name__ == "__main__":
