@@ -64,6 +64,8 @@ def main():
     packages = ["ioredis"]
     if node_version() >= NODE_OF_IOREDIS_6:
         packages.append("ioredis6")
+    else:
+        print(f"SKIPPED ioredis6: it needs Node.js {NODE_OF_IOREDIS_6}")
     passed = failed = 0
     for package in packages:
         if not (HERE / "node_modules" / package).exists():

@@ -10,7 +10,7 @@ import threading
 import time
 
 from harness import run
-from lib import check, check_eq
+from lib import check, check_eq, wait_until
 
 try:
     import redis
@@ -429,7 +429,7 @@ def test_info(cluster):
     for name in ("maxmemory_policy", "used_memory_human", "run_id", "os", "uptime_in_days"):
         check(name in info, f"no {name}")
     check_eq(info["maxmemory_policy"], "noeviction", "maxmemory_policy")
-    check("db0" in r.info("keyspace"), f"keyspace: {r.info('keyspace')}")
+    wait_until(lambda: "db0" in r.info("keyspace"), 20, "this node's replica has the key")
     check("redis_version" in r.info("server"), "a section")
     check_eq(r.info("server").get("connected_clients"), None, "only that section")
 

@@ -46,7 +46,7 @@ def overlooked_client(node: Member) -> Iterator[None]:
     thread = threading.Thread(target=visit)
     thread.start()
     try:
-        wait_until(lambda: node.call("LOCK.LIST")[1], SETTLE_SECONDS, "a lock")
+        wait_until(lambda: done(node, "LOCK.LIST")[1], SETTLE_SECONDS, "a lock")
         yield
     finally:
         stop.set()
