@@ -6,6 +6,7 @@ A program may run nothing only if it says what it has skipped. A line "KNOWN nam
 known failure, which fails nothing.
 """
 
+import contextlib
 import os
 import re
 import signal
@@ -13,6 +14,7 @@ import subprocess
 import tempfile
 import threading
 import time
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Optional
 
@@ -79,6 +81,21 @@ def kill_all() -> None:
             kill(group)
 
 
+@contextlib.contextmanager
+def dying_with_us(group: int, folder: str = "") -> Iterator[None]:
+    """If this process is killed meanwhile, a guard sees its pipe close. It then ends the process
+    group, whose nodes would keep the ports of the next run, and removes the folder."""
+    script = 'read -r _ || { kill -9 "-$0"; sleep 1; rm -rf --one-file-system ${1:+"$1"}; }'
+    argv, quiet = ["sh", "-c", script, str(group), folder], subprocess.DEVNULL
+    guard = subprocess.Popen(
+        argv, stdin=subprocess.PIPE, stdout=quiet, stderr=quiet, start_new_session=True
+    )
+    try:
+        yield
+    finally:
+        guard.communicate(b"\n")
+
+
 def count(lines: list[str], status: int) -> tuple[int, int, str]:
     """Returns how many tests passed and failed, and what was wrong with the program itself."""
     closing = CLOSING.match(lines[-1]) if lines else None
@@ -100,8 +117,9 @@ def explain(status: int, has_hung: bool, limit: float) -> str:
     return f"killed by {signal.Signals(-status).name}" if status < 0 else f"exit status {status}"
 
 
-def run(part: Part, limit: float) -> Verdict:
-    """Runs the part, and ends it and what it started after `limit` seconds."""
+def run(part: Part, limit: float, folder: str = "") -> Verdict:
+    """Runs the part, and ends it and what it started after `limit` seconds. `folder` has only its
+    temporary files."""
     name = f"{part.name} {part.detail}".strip()
     started = time.monotonic()
     with tempfile.TemporaryFile() as output:
@@ -121,7 +139,8 @@ def run(part: Part, limit: float) -> Verdict:
             return verdict_of(name, False, str(error))
         timer = threading.Timer(limit, kill, [child.pid])
         timer.start()
-        _, how, usage = os.wait4(child.pid, 0)
+        with dying_with_us(child.pid, folder):
+            _, how, usage = os.wait4(child.pid, 0)
         timer.cancel()
         _running.remove(child.pid)
         status = child.returncode = os.waitstatus_to_exitcode(how)

@@ -14,6 +14,7 @@ import sys
 import tempfile
 import threading
 import time
+from collections.abc import Callable
 from typing import NamedTuple, Optional
 
 import parts
@@ -151,8 +152,23 @@ def in_memory() -> Optional[str]:
     return MEMORY if is_usable and not space.f_flag & os.ST_NOEXEC else None
 
 
-def run_all(wanted: list[Part], report: Report) -> list[Verdict]:
-    """Returns the verdicts in the order of the parts."""
+def places_for_nodes(cores: int) -> int:
+    return min(2 * cores, len(PORT_RANGES))
+
+
+def estimate(wanted: list[Part], cores: int) -> Duration:
+    """Returns how long the parts take together, by whichever is scarcer: cores or places."""
+    cpu = sum(recorded(part).cpu_seconds for part in wanted)
+    waits = [recorded(part).seconds for part in wanted if part.starts_nodes]
+    return Duration(max(cpu / cores, sum(waits) / places_for_nodes(cores), *waits), cpu)
+
+
+def run_all(
+    wanted: list[Part], report: Report, on_end: Callable[[Part, Verdict], None] = lambda *_: None
+) -> list[Verdict]:
+    """Returns the verdicts in the order of the parts. `on_end` gets each at once, except those of
+    parts that an interruption has ended. If it raises an exception, that ends all parts."""
+    is_over = threading.Event()
     free_ports: queue.SimpleQueue[str] = queue.SimpleQueue()
     for ports in PORT_RANGES:
         free_ports.put(ports)
@@ -165,17 +181,19 @@ def run_all(wanted: list[Part], report: Report) -> list[Verdict]:
             with tempfile.TemporaryDirectory(dir=in_memory(), prefix="dougong-") as folder:
                 os.chmod(folder, 0o755)  # Some tests start servers as another user.
                 env = {**part.env, "DOUGONG_PORTS": ports, "TMPDIR": folder}
-                verdict = parts.run(dataclasses.replace(part, env=env), limit)
+                verdict = parts.run(dataclasses.replace(part, env=env), limit, folder)
             free_ports.put(ports)
             with_nodes.remove(part)
         else:
             argv = GIVE_WAY + part.argv if with_nodes else part.argv
             verdict = parts.run(dataclasses.replace(part, argv=argv), limit)
-        report.add(verdict, part.shown or "")
+        if not is_over.is_set():
+            on_end(part, verdict)
+            report.add(verdict, part.shown or "")
         return verdict
 
     pools = {
-        True: concurrent.futures.ThreadPoolExecutor(min(2 * CORES, len(PORT_RANGES))),
+        True: concurrent.futures.ThreadPoolExecutor(places_for_nodes(CORES)),
         False: concurrent.futures.ThreadPoolExecutor(CORES),
     }
     # A closed terminal or a cancelled job must end the parts too, and free their folders in memory.
@@ -183,13 +201,23 @@ def run_all(wanted: list[Part], report: Report) -> list[Verdict]:
         if signal.getsignal(number) == signal.SIG_DFL:
             signal.signal(number, lambda number, _: sys.exit(128 + number))
     order = sorted(range(len(wanted)), key=lambda at: -recorded(wanted[at]).seconds)
+    started = {}
     try:
-        started = {at: pools[wanted[at].starts_nodes].submit(run, wanted[at]) for at in order}
+        for at in order:
+            started[at] = pools[wanted[at].starts_nodes].submit(run, wanted[at])
+        pending = set(started.values())
         # A signal that another thread takes does not wake this one, which alone runs its handler.
-        while concurrent.futures.wait(started.values(), SIGNAL_SECONDS).not_done:
-            pass
+        while pending:
+            ended, pending = concurrent.futures.wait(pending, SIGNAL_SECONDS)
+            for future in ended:
+                future.result()
         return [started[at].result() for at in range(len(wanted))]
     finally:
+        is_over.set()
         for pool in pools.values():
             pool.shutdown(wait=False, cancel_futures=True)
         parts.kill_all()
+        # A thread may have been about to start its part.
+        while running := [future for future in started.values() if future.running()]:
+            concurrent.futures.wait(running, SIGNAL_SECONDS)
+            parts.kill_all()
