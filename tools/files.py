@@ -1,8 +1,10 @@
 """Which files make up the tree."""
 
+import hashlib
 import os
 import re
 import subprocess
+from collections.abc import Iterable
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
@@ -26,6 +28,17 @@ def tracked() -> list[str]:
         folders[:] = [f for f in folders if Path(folder, f) not in UNTRACKED]
         found += [str(Path(folder, f).relative_to(ROOT)) for f in files]
     return sorted(found)
+
+
+def hash_of_texts(texts: Iterable[str]) -> str:
+    return hashlib.sha256("\0".join(texts).encode()).hexdigest()[:32]
+
+
+def hash_of_file(name: str) -> str:
+    """The hash covers its name, its bytes, and whether it exists and may be executed."""
+    path = ROOT / name
+    content = hashlib.sha256(path.read_bytes()).hexdigest() if path.is_file() else ""
+    return hash_of_texts([name, content, str(os.access(path, os.X_OK))])
 
 
 def lines_of(path: Path) -> list[str]:
