@@ -74,11 +74,30 @@ endef
 	sim soak mutants fuzz bench fmt lint clean deb package-test build-for-prefix build-fuzz build-scale \
 	build-released test-threads build-trained image image-files image-test build-tests test-for \
 	lint-changed docs build-rates program dist dist-sources dist-test kubernetes-test arm64-test \
-	build-unit test-more build-threads
+	build-unit test-more build-threads proof
 
 help:
 	@echo 'make run                  build, then run three nodes on 127.0.0.1:$(PORT) and up'
+	@echo 'make test                 every feature once: at most 5 minutes on two cores'
+	@echo 'make test-for FILE=path   what concerns one file: usually within 20 s'
+	@echo 'make quick                before every commit: at most a minute'
+	@echo 'make fmt                  format all that is written here'
 	@echo 'make install              below PREFIX=$(PREFIX)'
+	@echo
+	@echo 'make test-more            sanitizers, real clients, other short tests; installs about 2 GB'
+	@echo 'make proof                all that a release needs, in two hours; goes on where it stopped'
+	@echo '                          LIST=1 shows its stages, ONLY=stage runs one, ALL=1 plants all defects'
+	@echo 'make test-long            another name for make proof'
+	@echo 'make test-changed         long tests that the last commits touch, and a share of the rest'
+	@echo 'make test-threads         the tests of sockets, with I/O threads and the thread sanitizer'
+	@echo 'make mutants              plant all defects that some test must catch'
+	@echo 'make lint                 formatters, linters, types of all that is written here'
+	@echo '.ci/run                   test, test-more, lint-changed, test-changed: at most 35 minutes'
+	@echo 'make sim SEED=n           replay one simulated run, event by event'
+	@echo 'make soak SEEDS=from-to   many simulated runs'
+	@echo 'make fuzz                 five minutes of fuzzing for each parser'
+	@echo 'make bench                measure for 55 minutes; write the page on performance and bench/results.md'
+	@echo
 	@echo 'make docs                 the manual as a site with search, in build/site'
 	@echo 'make deb                  a package for this Debian release, in build/'
 	@echo 'make image                a container image, in build/; image-test also runs it'
@@ -88,20 +107,6 @@ help:
 	@echo 'make deb ARCH=arm64       a cross build; also for build, dist, image and image-test'
 	@echo 'make package-test         run image and archive, and the package in a bare Debian (DEBIAN=trixie)'
 	@echo 'make arm64-test           on x86-64: tests under qemu, and both processors in one cluster'
-	@echo 'make test-for FILE=path   what concerns one file: usually within 20 s'
-	@echo 'make quick                before every commit: at most a minute'
-	@echo 'make test                 every feature once: at most 10 minutes on two cores'
-	@echo 'make test-long            many seeds, fuzzing, scale, old builds, planted defects'
-	@echo 'make test-changed         of those, what the last commits touch and a share of the rest'
-	@echo 'make test-threads         the tests of sockets, with I/O threads and the thread sanitizer'
-	@echo 'make mutants              plant all defects that some test must catch'
-	@echo 'make lint                 formatters, linters, types of all that is written here'
-	@echo 'make fmt                  format it'
-	@echo '.ci/run                   what CI does: test, lint-changed, test-changed; at most 45 minutes'
-	@echo 'make sim SEED=n           replay one simulated run, event by event'
-	@echo 'make soak SEEDS=from-to   many simulated runs'
-	@echo 'make fuzz                 five minutes of fuzzing for each parser'
-	@echo 'make bench                measure for 55 minutes; write the page on performance and bench/results.md'
 	@echo 'make setup | build | clean'
 
 setup:
@@ -220,8 +225,11 @@ test: setup-test build-unit
 test-more: setup-more build-tests
 	@tools/run-tests more
 
-test-long: setup-long build-all
-	@tools/run-tests long
+# The proof sets up and builds what each of its stages needs.
+proof: setup
+	@exec tools/proof $(ONLY) $(if $(ALL),--all-defects) $(if $(LIST),--list)
+
+test-long: proof
 
 test-changed: setup-long build-all
 	@tools/run-tests changed

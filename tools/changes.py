@@ -1,6 +1,7 @@
 """What the last commits changed, and which share of the long work CI therefore runs."""
 
 import functools
+import os
 import re
 import subprocess
 from collections.abc import Sequence
@@ -17,6 +18,7 @@ MUTANTS_SECONDS = 120  # On the machine of CI they take nearly twice their estim
 ANALYZER_SECONDS = 180
 # These targets of the Makefile are built only for a suite that needs them, and count once.
 BUILD_SECONDS = {"": 0, "build-fuzz": 430, "build-released": 300, "build-scale": 15}
+BUILD_SECONDS |= {"build-unit": 490, "build-check": 960, "build": 250, "build-threads": 190}
 # This is about what one planted defect costs, by the kind of test that catches it.
 MUTANT_SECONDS = {"unit": 2, "sim": 7, "process": 7, "long": 20}
 
@@ -28,9 +30,15 @@ class Candidate(NamedTuple):
     needs: str = ""
 
 
+def catcher_of_mutant(path: Path) -> tuple[str, str]:
+    """Returns the kind of test that catches a planted defect, and the first word after that."""
+    kind, word = re.findall(r"(?m)^catch: *(\w+) *(\S*)", path.read_text())[0]
+    return kind, word
+
+
 def candidate_of_mutant(path: Path) -> Candidate:
     text = path.read_text()
-    kind = re.findall(r"(?m)^catch: *(\w+)", text)[0]
+    kind, _ = catcher_of_mutant(path)
     sources = re.findall(r"(?m)^(?:file:|--- file) *(\S+)", text)
     return Candidate(path.stem, MUTANT_SECONDS[kind], [str(path.relative_to(ROOT)), *sources])
 
@@ -42,7 +50,9 @@ def git(*words: str) -> str:
 
 @functools.cache
 def commit_number() -> int:
-    return int(git("rev-parse", "--quiet", "--verify", "HEAD")[:8] or "1", 16)
+    """This chooses all samples and new seeds. The variable SEED takes its place, as in a proof."""
+    head = git("rev-parse", "--quiet", "--verify", "HEAD")
+    return int(os.environ.get("SEED") or int(head[:8] or "1", 16))
 
 
 def ages() -> dict[str, int]:

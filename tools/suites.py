@@ -1,7 +1,8 @@
-"""The suites of tests, of which tools/run-tests makes its tiers."""
+"""The suites of tests, of which tools/run-tests makes its tiers and tools/proof its stages."""
 
 import os
 import re
+import subprocess
 import sys
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -22,7 +23,12 @@ TREE = [
 ]
 FEATURES = ROOT / "tests/features.txt"
 QUICK_CPU_SECONDS = 0.8  # `quick` leaves out the unit tests that compute for longer.
-DIFFERENTIAL_SEQUENCES = {"quick": 20, "test": 30, "more": 30, "long": 500}  # Each has about 90 commands.
+DIFFERENTIAL_SEQUENCES = {
+    "quick": 20,
+    "test": 30,
+    "more": 30,
+    "long": 500,
+}  # Each has about 90 commands.
 # Recording each allocation's whole stack costs a sixth of the time. A run by hand still shows it.
 SHORT_STACKS = {"ASAN_OPTIONS": "malloc_context_size=5"}
 # The sanitizer holds back 256 MB of freed memory, and each page of that costs a fault.
@@ -30,7 +36,7 @@ SAMPLED = {"DOUGONG_TIER": "test", "ASAN_OPTIONS": "malloc_context_size=5:quaran
 # Debian's interpreter has the clients' packages, and needs a third less time than a self-built one.
 PYTHON = "/usr/bin/python3"
 GUESSED_SECONDS = {"test": 3, "full": 10, "long": 20}
-# `make test` plays a sample of these, so CI plays all after a change to one.
+# `make test-more` plays a sample of these, so CI plays all after a change to one.
 PLAYED_PAGES = ["docs/build/", "tests/commands/pages/"]
 FUZZ_RUNS = 100_000
 # The inputs of these take longer.
@@ -42,7 +48,8 @@ FUZZ_RUNS_OF = {
     "tls": 500,
     "zookeeper": 2000,
 }
-MUTANTS_SECONDS = 3600
+# A planted defect hangs after so many times its estimate. One that is missed at first takes long.
+MUTANT_HANG_FACTOR = 200
 # These tests of crashes, damage and full disks run once more with encryption at rest.
 ALSO_ENCRYPTED = re.compile(
     r"process/disks/test_(damage|disk|disk_freed|durability|pages_freed|quota)\.py"
@@ -55,6 +62,16 @@ CIPHERS = [
     "src/storage/store/file_cipher",
     "src/storage/store/engine_rocks",
 ]
+# These tests of imports, restores and clients run once more on nodes where features meet.
+ALSO_ON_SMALL_NODES = re.compile(
+    r"tests/clients/|/test_(await_restore|backup|backup_files|import_obstacles|loading|moments"
+    r"|rehearsal|replay|restore|zookeeper_subtrees)\.py"
+)
+SMALL_NODES = DATA_KEY | {
+    "DOUGONG_MEMORY_LIMIT": "256mb",
+    "DOUGONG_HISTORY_TIME": "1h",
+    "DOUGONG_GROUPS": "16",
+}
 # These tests of sockets run once more with I/O threads and the thread sanitizer.
 ALSO_WITH_THREADS = re.compile(
     r"process/\w+/test_(io_threads|tls|clients_commands|stopping|blocking\w*|pubsub\w*|write_first"
@@ -79,6 +96,7 @@ class Suite:
     needs: str = ""  # This target of the Makefile is built only if the suite is chosen.
     judge: Callable[[list[Verdict]], Iterable[Verdict]] = lambda verdicts: ()
     path: str = ""  # This file has the tests.
+    counts: str = "tests"  # A proof counts tests, checks, seeds and defects apart.
 
 
 def single(part: Part, sources: Sequence[str] = (), needs: str = "", path: str = "") -> Suite:
@@ -93,6 +111,11 @@ def variant(suite: Suite, label: str, words: Sequence[str] = (), **env: str) -> 
     return replace(suite, name=name, parts=[part])
 
 
+def make(target: str) -> Verdict:
+    done = subprocess.run([os.environ.get("MAKE", "make"), "-s", target], cwd=ROOT)
+    return Verdict(f"make {target}", 0, int(done.returncode != 0))
+
+
 def found(pattern: str) -> list[Path]:
     """Nothing to run is an error, as it would pass for ever."""
     paths = sorted(path.relative_to(ROOT) for path in ROOT.glob(pattern))
@@ -104,7 +127,8 @@ def found(pattern: str) -> list[Path]:
 def tree() -> Iterator[Suite]:
     scripts = found("tests/tools/test_*.py") + found("tests/models/test_*.py")
     for argv in TREE + [[str(path)] for path in scripts]:
-        yield single(Part(f"tree {Path(argv[0]).name}", argv), path=argv[0])
+        suite = single(Part(f"tree {Path(argv[0]).name}", argv), path=argv[0])
+        yield replace(suite, counts="checks") if argv in TREE else suite
 
 
 def unit(tier: str, build: str = seeds.CHECKED) -> Iterator[Suite]:
@@ -135,12 +159,14 @@ def simulated(plan: seeds.Plan, parts: list[Part], has_quotas: bool = False) -> 
         if has_quotas:
             yield from seeds.quotas(plan, verdicts)
 
-    return Suite(f"{plan.title}, from {plan.seeds[0]}", parts, plan.sources, judge=judge)
+    return Suite(
+        f"{plan.title}, from {plan.seeds[0]}", parts, plan.sources, judge=judge, counts="seeds"
+    )
 
 
 def sim(tier: str) -> Iterator[Suite]:
     for plan in seeds.PLANS:
-        if tier in ("long", "changed"):
+        if tier in ("proof", "changed"):
             for piece in seeds.in_pieces(plan) if tier == "changed" else [plan]:
                 yield simulated(piece, seeds.all_seeds(piece), has_quotas=True)
         elif some := plan.quick if tier == "quick" else seeds.sample(plan):
@@ -149,9 +175,9 @@ def sim(tier: str) -> Iterator[Suite]:
                 yield simulated(plan, seeds.one_by_one(plan, some))
             elif seeds.is_checked_by_make_test(plan):
                 yield simulated(plan, seeds.one_by_one(plan, some[:1]))
-    for name, seed in seeds.pinned() if tier in ("long", "changed") else []:
+    for name, seed in seeds.pinned() if tier in ("proof", "changed") else []:
         part = seeds.part("sim pinned", seeds.FAST, name, range(seed, seed + 1))
-        yield Suite(f"{part.name} {part.detail}", [part], ["tests/seeds.txt"])
+        yield Suite(f"{part.name} {part.detail}", [part], ["tests/seeds.txt"], counts="seeds")
 
 
 def scale() -> Suite:
@@ -223,6 +249,12 @@ def encrypted(*suites: Suite) -> Iterator[Suite]:
         yield replace(variant(suite, "encrypted", **DATA_KEY), sources=[suite.path, *CIPHERS])
 
 
+def small() -> Iterator[Suite]:
+    for suite in process("test"):
+        if ALSO_ON_SMALL_NODES.search(suite.path):
+            yield variant(suite, "small nodes", **SMALL_NODES)
+
+
 def threads() -> Iterator[Suite]:
     for suite in [*unit("test", "build/threads"), *process("test")]:
         if ALSO_WITH_THREADS.search(suite.path):
@@ -276,9 +308,9 @@ def replay() -> Iterator[Suite]:
         yield single(Part(f"corpus {name}", argv, has_closing_line=False))
 
 
-def fuzz(seconds: int = 0) -> Iterator[Suite]:
-    """A search for some seconds goes on from what the last one found. Without a time, the same
-    inputs are tried each time: files are named, as folders are read in the file system's order, and
+def fuzz(seconds: int = 0, seed: int = 1) -> Iterator[Suite]:
+    """A search for some seconds goes on from what the last one found. Without a time, the seed
+    alone decides the inputs: files are named, as folders are read in the file system's order, and
     compared values give no hints, as they include addresses."""
     for name in fuzzers():
         # Lines of progress would push the cause of a failure out of the excerpt.
@@ -292,7 +324,7 @@ def fuzz(seconds: int = 0) -> Iterator[Suite]:
                 f"fuzz/corpus/{name}",
             ]
         else:
-            argv += [f"-runs={FUZZ_RUNS_OF.get(name, FUZZ_RUNS)}", "-seed=1", "-use_cmp=0"]
+            argv += [f"-runs={FUZZ_RUNS_OF.get(name, FUZZ_RUNS)}", f"-seed={seed}", "-use_cmp=0"]
             argv += ["-seed_inputs=" + ",".join(corpus(name))]
         limit = seconds + schedule.HANG_SECONDS_MIN
         source = f"fuzz/fuzz_{name}.c"
@@ -309,12 +341,6 @@ def fuzz(seconds: int = 0) -> Iterator[Suite]:
         yield single(part, sources, "build-fuzz")
 
 
-def mutants(*options: str) -> Suite:
-    argv = ["tools/mutants", *options]
-    name = " ".join(["mutants", *options])
-    return single(Part(name, argv, starts_nodes=True, shown="^make test ", seconds=MUTANTS_SECONDS))
-
-
 def light() -> list[Suite]:
     """These are the suites of `make test`, which need only build/sim and `tools/setup test`."""
     units = [variant(suite, "gcc") for suite in unit("test", seeds.FAST)]
@@ -327,14 +353,27 @@ def more() -> list[Suite]:
     return [*units, *sim("checked"), *replay(), *divided_by_features()[1], *differential("more")]
 
 
-def long(tier: str) -> list[Suite]:
-    sampled = [*unit("long"), *process("full")]
-    sampled += encrypted(*unit("test"), *process("test"), *process("long"))
-    return [*sampled, *sim(tier), scale(), *process("long"), *differential("long"), *fuzz()]
+def long_with_nodes() -> list[Suite]:
+    again = encrypted(*process("test"), *process("long"))
+    return [*process("full"), *process("long"), *again, *differential("long")]
+
+
+def long_without_nodes(seed: int = 1) -> list[Suite]:
+    return [*unit("long"), *encrypted(*unit("test")), scale(), *fuzz(seed=seed)]
+
+
+def long() -> list[Suite]:
+    return long_with_nodes() + long_without_nodes()
 
 
 def planted() -> Iterator[Suite]:
     for path in found("tests/mutants/*.mutant"):
         name, cost, sources, _ = changes.candidate_of_mutant(ROOT / path)
-        argv = ["tools/mutants", str(path)]
-        yield single(Part(f"mutant {name}", argv, starts_nodes=True, guessed_seconds=cost), sources)
+        part = Part(
+            f"mutant {name}",
+            ["tools/mutants", str(path)],
+            starts_nodes=True,
+            seconds=MUTANT_HANG_FACTOR * cost,
+            guessed_seconds=cost,
+        )
+        yield replace(single(part, sources), counts="defects")

@@ -405,7 +405,7 @@ def seed():
 
 
 def long(*sources):
-    """Marks a test of `make test-long`: one at scale, or one that needs an old build. CI runs it
+    """Marks a test of `make proof`: one at scale, or one that needs an old build. CI runs it
     after a change to a path that begins with one of the sources (tools/run-tests)."""
 
     def mark(test):
@@ -420,6 +420,12 @@ def sample_or_all(sample, whole):
     return sample if os.environ.get("DOUGONG_TIER") == "test" else whole
 
 
+def some_in_a_proof(cases, count):
+    """Returns all cases of a long test, except in `make proof`, which has time for only so many."""
+    is_sampled = "DOUGONG_PROOF" in os.environ
+    return random.Random(seed()).sample(cases, count) if is_sampled else cases
+
+
 def chosen(tests):
     """Returns the tests of the wanted tier whose names contain a word of the command line, or
     with --except the others."""
@@ -428,7 +434,8 @@ def chosen(tests):
         test
         for test in tests
         if (tier is None or (tier == "long") == hasattr(test, "is_long"))
-        and any(word in test.__name__.removeprefix("test_") for word in words) != ("--except" in words)
+        and any(word in test.__name__.removeprefix("test_") for word in words)
+        != ("--except" in words)
     ]
 
 

@@ -4,12 +4,14 @@
 import contextlib
 import io
 import os
+import re
 import runpy
 import signal
 import subprocess
 import sys
 import tempfile
 from pathlib import Path
+from unittest import TestCase, mock
 
 ROOT = Path(__file__).resolve().parent.parent.parent
 sys.path[:0] = [str(ROOT / "tools"), str(ROOT / "tests/process")]
@@ -18,7 +20,8 @@ import changes  # noqa: E402
 import files  # noqa: E402
 import schedule  # noqa: E402
 import seeds  # noqa: E402
-from lib import check, check_eq, run, temp_dir, wait_until  # noqa: E402
+import suites  # noqa: E402
+from lib import ReplyError, check, check_eq, chosen, run, temp_dir, wait_until  # noqa: E402
 from parts import Part, Verdict  # noqa: E402
 
 # What a program does, and how many tests of it count as passed and failed.
@@ -114,23 +117,42 @@ def test_a_build_counts_once_towards_the_budget():
     check_eq(len(changes.choose(candidates, {"src/a.c": 1}, 0, budget)), 4, "chosen")
 
 
+def test_each_short_test_runs_in_test_or_in_more():
+    named, others = suites.divided_by_features()
+    for whole in suites.process("test"):
+        source = (ROOT / whole.path).read_text()
+        tests = [type(name, (), {}) for name in re.findall(r"(?m)^def (test_\w+)", source)]
+        ran = []
+        for suite in (suite for suite in named + others if suite.path == whole.path):
+            with mock.patch("sys.argv", suite.parts[0].argv[1:]):
+                ran += chosen(tests)
+        check_eq(sorted(ran, key=tests.index), tests, whole.path)
+
+
+def test_an_error_reply_is_no_condition_that_holds():
+    error = ReplyError("ERR no")
+    for attempt in (lambda: check(error, "a grant"), lambda: wait_until(lambda: error, 0, "it")):
+        with TestCase().assertRaisesRegex(AssertionError, error):
+            attempt()
+
+
 def test_a_file_finds_its_tests():
     runner = runpy.run_path(str(ROOT / "tools/run-tests"))
 
-    def chosen(file):
+    def closest(file):
         with contextlib.redirect_stdout(io.StringIO()):
             return [suite.name for suite in runner["concerning"](file, wants_all=False)]
 
-    check_eq(chosen("src/base/bytes.h")[0], "unit test_base_bytes", "a header")
-    check_eq(chosen("tests/process/disks/test_disk.py"), ["process test_disk.py"], "a test")
-    check("process test_manual.py" in chosen("docs/start/tutorial.md"), "a page that is typed")
-    kinds = {name.split()[0] for name in chosen("src/messaging/pubsub/pubsub.c")}
+    check_eq(closest("src/base/bytes.h")[0], "unit test_base_bytes", "a header")
+    check_eq(closest("tests/process/disks/test_disk.py"), ["process test_disk.py"], "a test")
+    check("process test_manual.py" in closest("docs/start/tutorial.md"), "a page that is typed")
+    kinds = {name.split()[0] for name in closest("src/messaging/pubsub/pubsub.c")}
     check(kinds >= {"unit", "sim", "mutant"}, f"a source file: {kinds}")
 
 
 def test_ci_has_room_for_each_real_suite_that_a_change_touches():
     runner = runpy.run_path(str(ROOT / "tools/run-tests"))
-    candidates = [runner["candidate"](suite) for suite in runner["long"]("changed")]
+    candidates = [runner["candidate"](suite) for suite in [*suites.long(), *suites.sim("changed")]]
     check_eq(len({c.name for c in candidates}), len(candidates), "different names")
     paths = files.tracked()
     for candidate in candidates:
@@ -175,4 +197,4 @@ def test_quotas_and_traces_can_fail():
 
 
 if __name__ == "__main__":
-    run([value for name, value in list(globals().items()) if name.startswith("test_")], 60)
+    run([value for name, value in list(globals().items()) if name.startswith("test_")], 300)

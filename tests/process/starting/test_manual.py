@@ -32,7 +32,7 @@ import helpers  # noqa: F401
 from lib import BINARY, BUILD, ROOT, Skipped, check, check_eq, run, sample_or_all, seed
 
 PAGES = ("README.md", "docs/start/*.md", "docs/build/*.md", "docs/reference/*-commands.md")
-# `make test` plays these pages, and so many of the others.
+# `make test` plays these pages, and `make test-more` so many of the others.
 ALWAYS = ("README.md", "docs/start/")
 SAMPLED_PAGES = 3
 # The readers of these are in the checkout. All others have installed the program.

@@ -6,7 +6,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import helpers  # noqa: F401
-from lib import check_eq, long, run
+from lib import check_eq, long, run, some_in_a_proof
 from transactions.test_transactions_large import (
     BATCH,
     DELETE_BY_KEYS,
@@ -82,21 +82,18 @@ def check_many_keys(groups):
         fill(client, MANY)
         with undisturbed(cluster, "DEL"):
             check_eq(client.call("DEL", *keys), MANY, "DEL")
+    cluster.kill_all()
 
 
 @long("src/gateway/txn/", "src/shard/txn/participant")
-def test_many_keys_in_one_group():
-    check_many_keys(1)
-
-
-@long("src/gateway/txn/", "src/shard/txn/participant")
-def test_many_keys_in_sixteen_groups():
-    check_many_keys(16)
+def test_many_keys():
+    for groups in some_in_a_proof((1, 16), 1):
+        check_many_keys(groups)
 
 
 @long("src/gateway/txn/", "src/shard/txn/participant")
 def test_a_script_deletes_by_pattern_among_a_million_keys():
-    for groups in (1, 16):
+    for groups in some_in_a_proof((1, 16), 1):
         cluster = timed(groups)
         with cluster.nodes[0].client(WAIT_SECONDS) as client:
             fill(client, 1_000_000)

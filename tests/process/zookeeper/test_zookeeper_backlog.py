@@ -18,7 +18,7 @@ from typing import Any, Callable, Iterator
 import helpers  # noqa: F401
 import zk
 from backlog import KINDS, NEAR, PATIENCE_SECONDS, Backlog, Site, check_served
-from lib import Client, check, check_eq, long, run, wait_until
+from lib import Client, check, check_eq, long, run, some_in_a_proof, wait_until
 
 SECONDS = float(os.environ.get("BACKLOG_SECONDS", 30))
 SESSION_SECONDS, LEASE_SECONDS = 4, 2
@@ -227,4 +227,5 @@ def beside(name: str, has_users: bool) -> Any:
 
 if __name__ == "__main__":
     tests = [beside(name, has_users=at % 2 == 1) for at, name in enumerate(KINDS)]
+    tests = some_in_a_proof(tests, 3)
     run([test_renewals_and_ends_pass_a_pipeline, *tests], len(KINDS) * (SECONDS + 60))
