@@ -212,7 +212,9 @@ def test_temporary_files_show_nothing() -> None:
     value = b"".join(VALUE.encode() + rng.randbytes(9000) for _ in range(1100))
     check_eq([node.call("SET", key, value) for key in "ab"], ["OK"] * 2, "SET")
     node.verb("backup", file)
-    how = {"env": {**os.environ, "TMPDIR": folder}, "preexec_fn": die_with_parent}
+    # Without core dumps, only root could read the tools' files in /proc.
+    env = os.environ | {"TMPDIR": folder, "DOUGONG_CORE_DUMPS": "yes"}
+    how = {"env": env, "preexec_fn": die_with_parent}
     how |= {"stdout": subprocess.PIPE, "stderr": subprocess.DEVNULL}
 
     dump, held = b"", []
