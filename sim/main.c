@@ -1,4 +1,5 @@
-/* Command line of the simulator. Each seed of a suite runs in a process of its own. */
+/* Command line of the simulator. Each seed runs in a process of its own, unless it is traced. */
+#include <ctype.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <malloc.h>
@@ -13,349 +14,274 @@
 #include "base/assert.h"
 #include "base/level.h"
 #include "base/limits.h"
-#include "sim/summary.h"
+#include "sim/run.h"
 
-#define POINTS_MAX 1024u
 #define REPORT_BYTES_MAX (16u * MIB)
 #define SEED_SECONDS_MAX 180u
 #define SPAN_MAX 100000000u
+/* Two failures count as the same if so many of their first letters are. */
+#define FAILURE_LETTERS 24u
 
-/* The results of a child process, in memory shared with the parent. */
-struct child_report {
-    bool is_finished;
+/* A child process leaves its results in this memory, which it shares with its parent. */
+static struct {
     struct run_result result;
-    uint64_t point_count[POINTS_MAX];
-};
+    uint64_t cpu_ms;
+    struct coverage coverage;
+} * shared;
 
 struct arguments {
-    uint64_t seed;
-    uint64_t from;
+    struct recipe demands; /* Its rows must be on, and its seed is the first. */
+    uint64_t without;
     uint64_t count;
-    enum plan_kind plan; /* PLAN_KIND_COUNT lets the seed choose */
-    enum layout_kind layout;
-    uint64_t older_level; /* LEVEL_NEWEST lets the seed choose */
-    bool is_trace_printed;
 };
 
-static int usage(void)
+static int usage(const char *problem)
 {
-    (void)fputs("usage: dougong-sim run --seed N [--trace]\n"
-                "       dougong-sim suite --from A --count N\n"
-                "       dougong-sim hash --from A --count N\n"
-                "each with --plan NAME: not the plan that the seed says\n"
-                "and --layout loopback|zones|regions|far|uneven|distant: nor its layout\n"
-                "and --older LEVEL: with older builds of that level\n",
-                stderr);
+    (void)fprintf(stderr,
+                  "dougong-sim: %s\n"
+                  "usage: dougong-sim run --seed N [--trace]\n"
+                  "       dougong-sim suite|hash --from A --count N\n"
+                  "       dougong-sim rows       lists the plans, the rows and their conflicts\n"
+                  "These overrule the seed:\n"
+                  "  --with A,B  --without C  --only A,B|none    rows\n"
+                  "  --plan NAME\n"
+                  "  --layout loopback|zones|regions|far|uneven|distant\n"
+                  "  --older LEVEL                               that of older builds\n",
+                  problem);
     return 2;
 }
 
-static bool parse_number(const char *text, uint64_t *out)
+static bool parse_number(const char *text, uint64_t most, uint64_t *out)
 {
     int64_t value = 0;
-    if (text == NULL || !bytes_to_i64(bytes_of_text(text), &value) || value < 0) {
-        return false;
-    }
+    bool is_number = bytes_to_i64(bytes_of_text(text), &value) && value >= 0;
     *out = (uint64_t)value;
-    return true;
+    return is_number && *out <= most;
 }
 
-static bool parse_plan(const char *text, enum plan_kind *out_plan)
+/* The name of a row stands for the plan `swarm` with that row. */
+static bool parse_plan(const char *text, struct recipe *out)
 {
-    for (unsigned i = 0; text != NULL && i < PLAN_KIND_COUNT; i++) {
-        if (strcmp(text, plan_name((enum plan_kind)i)) == 0) {
-            *out_plan = (enum plan_kind)i;
+    for (out->plan = 0; out->plan < PLAN_KIND_COUNT; out->plan++) {
+        if (strcmp(text, plan_name(out->plan)) == 0) {
+            return true;
+        }
+    }
+    out->plan = PLAN_SWARM;
+    return rows_parse(text, &out->rows);
+}
+
+static bool parse_layout(const char *text, struct arguments *a)
+{
+    for (enum layout_kind kind = 0; kind <= LAYOUT_DISTANT; kind++) {
+        if (strcmp(text, layout_name(kind)) == 0) {
+            *(kind == LAYOUT_LOOPBACK ? &a->without : &a->demands.rows) |= WITH(DISTANCE);
+            a->demands.layout = kind == LAYOUT_LOOPBACK ? LAYOUT_DISTANT : kind;
             return true;
         }
     }
     return false;
 }
 
-static bool parse_layout(const char *text, enum layout_kind *out_layout)
+static bool parse_option(const char *name, const char *value, struct arguments *a)
 {
-    for (unsigned i = 0; text != NULL && i <= LAYOUT_ANY; i++) {
-        if (strcmp(text, layout_name((enum layout_kind)i)) == 0) {
-            *out_layout = (enum layout_kind)i;
-            return true;
-        }
+    struct recipe *d = &a->demands;
+    if (strcmp(name, "--seed") == 0 || strcmp(name, "--from") == 0) {
+        return parse_number(value, INT64_MAX, &d->seed);
     }
-    return false;
-}
-
-static bool parse_arguments(int argc, char **argv, struct arguments *out)
-{
-    *out = (struct arguments){
-        .seed = 1,
-        .from = 1,
-        .count = 1,
-        .plan = PLAN_KIND_COUNT,
-        .layout = LAYOUT_ANY,
-        .older_level = LEVEL_NEWEST,
-    };
-    for (int i = 2; i < argc; i++) {
-        const char *next = i + 1 < argc ? argv[i + 1] : NULL;
-        bool is_good = false;
-        if (strcmp(argv[i], "--trace") == 0) {
-            out->is_trace_printed = true;
-            continue;
-        }
-        if (strcmp(argv[i], "--seed") == 0) {
-            is_good = parse_number(next, &out->seed);
-        } else if (strcmp(argv[i], "--from") == 0) {
-            is_good = parse_number(next, &out->from);
-        } else if (strcmp(argv[i], "--plan") == 0) {
-            is_good = parse_plan(next, &out->plan);
-        } else if (strcmp(argv[i], "--layout") == 0) {
-            is_good = parse_layout(next, &out->layout);
-        } else if (strcmp(argv[i], "--older") == 0) {
-            is_good = parse_number(next, &out->older_level) && out->older_level < LEVEL_NEWEST;
-        } else if (strcmp(argv[i], "--count") == 0) {
-            is_good = parse_number(next, &out->count) && out->count <= SPAN_MAX;
-        }
-        if (!is_good) {
-            return false;
-        }
-        i++;
+    if (strcmp(name, "--older") == 0) {
+        d->rows |= WITH(UPGRADE);
+        return parse_number(value, LEVEL_NEWEST - 1, &d->older_level);
     }
-    return true;
+    if (strcmp(name, "--only") == 0) {
+        a->without = ROWS_ALL;
+        return rows_parse(value, &d->rows);
+    }
+    return (strcmp(name, "--count") == 0 && parse_number(value, SPAN_MAX, &a->count)) ||
+           (strcmp(name, "--with") == 0 && rows_parse(value, &d->rows)) ||
+           (strcmp(name, "--without") == 0 && rows_parse(value, &a->without)) ||
+           (strcmp(name, "--plan") == 0 && parse_plan(value, d)) ||
+           (strcmp(name, "--layout") == 0 && parse_layout(value, a));
 }
 
-static uint64_t crashes(const struct run_result *r)
-{
-    return r->fault_count[SIM_FAULT_KILL] + r->fault_count[SIM_FAULT_POWER_LOSS] +
-           r->fault_count[SIM_FAULT_CRASH_IN_START];
-}
+/* ---- one seed -------------------------------------------------------------------------------- */
 
-static void print_layout(const struct layout *l)
+static void run_here(const struct recipe *recipe, bool is_explained)
 {
-    (void)printf(" layout=%s round_trip_ms=%" PRIu64 " mbit=%" PRIu64,
-                 layout_name(l->kind),
-                 l->round_trip_us / MS_US,
-                 l->bytes_per_s / SIM_MBIT);
-}
-
-/* ---- run ------------------------------------------------------------------------------------- */
-
-static int command_run(const struct arguments *a)
-{
-    struct buf report;
-    buf_init(&report, REPORT_BYTES_MAX);
-    struct run_result r;
-    run_seed(a->seed,
-             a->plan,
-             a->layout,
-             (unsigned)a->older_level,
-             a->is_trace_printed,
-             &r,
-             &report);
-    if (r.is_failed) {
+    struct buf report = buf_empty(REPORT_BYTES_MAX);
+    shared->result = run_seed(recipe, &shared->coverage, &report);
+    if (shared->result.is_failed && is_explained && report.size > 0) {
         (void)fwrite(report.data, 1, report.size, stdout);
     }
     buf_deinit(&report);
-    if (r.is_failed) {
-        (void)printf("FAIL seed=%" PRIu64 " %s\n", a->seed, r.failure);
-    }
-    (void)printf("%s seed=%" PRIu64 " plan=%s nodes=%u groups=%" PRIu32 " virtual_s=%" PRIu64
-                 ".%03" PRIu64 " events=%" PRIu64 " ops=%" PRIu64 " refused=%" PRIu64
-                 " unknown=%" PRIu64 " undecided=%" PRIu64 " boots=%" PRIu64
-                 " leader_changes=%" PRIu64 " snapshots=%" PRIu64 " released=%" PRIu64
-                 " segments_max=%" PRIu64 " no_space=%" PRIu64 " reads_when_full=%" PRIu64
-                 " failover_ms=%" PRIu64 " deals=%" PRIu64 " changed=%" PRIu64 " failed=%" PRIu64
-                 " orphans=%" PRIu64 " orphans_ms=%" PRIu64 " dying=%" PRIu64 " slow_reads=%" PRIu64
-                 " write_ms=%" PRIu64 " large=%" PRIu64 " heavy=%" PRIu64 " light_ms=%" PRIu64
-                 " followed=%" PRIu64 " locks=%" PRIu64 " fenced_writes=%" PRIu64,
-                 r.is_failed ? "failed" : "ok",
-                 a->seed,
-                 plan_name(r.kind),
-                 r.nodes,
-                 r.groups,
-                 r.virtual_us / SECOND_US,
-                 r.virtual_us % SECOND_US / MS_US,
-                 r.events,
-                 r.operations,
-                 r.refused,
-                 r.unknown,
-                 r.undecided,
-                 r.boots,
-                 r.leader_changes,
-                 r.snapshots,
-                 r.segments_released,
-                 r.segments_max,
-                 r.no_space,
-                 r.reads_when_full,
-                 r.failover_us / MS_US,
-                 r.deals,
-                 r.deals_changed,
-                 r.deals_failed,
-                 r.orphans,
-                 r.orphans_us / MS_US,
-                 r.dying_clients,
-                 r.slow_reads,
-                 r.slow_reads_write_us / MS_US,
-                 r.large,
-                 r.heavy,
-                 r.heavy_write_us / MS_US,
-                 r.followed,
-                 r.locks,
-                 r.fenced_writes);
-    print_layout(&r.layout);
-    for (unsigned i = 0; i < SIM_FAULT_COUNT; i++) {
-        (void)printf(" %s=%" PRIu64, sim_fault_name((enum sim_fault)i), r.fault_count[i]);
-    }
-    (void)printf(" hash=%016" PRIx64 "\n", r.hash);
-    return r.is_failed ? 1 : 0;
 }
 
-/* ---- suite ----------------------------------------------------------------------------------- */
-
-struct point_walk {
-    struct child_report *shared;
-    uint64_t *totals;
-    unsigned at;
-};
-
-static void point_save(void *ctx, const struct coverage_point *point)
-{
-    struct point_walk *walk = ctx;
-    ensure(walk->at < POINTS_MAX);
-    walk->shared->point_count[walk->at++] = point->count;
-}
-
-static void point_print(void *ctx, const struct coverage_point *point)
-{
-    struct point_walk *walk = ctx;
-    if (walk->totals[walk->at++] == 0) {
-        (void)printf("not reached: %s\n", point->what);
-    }
-}
-
-/* Runs one seed in the child. A failed assertion aborts it; an endless loop hits the CPU limit. */
-static _Noreturn void child_run(const struct arguments *a, struct child_report *shared)
-{
-    struct rlimit limit = {.rlim_cur = SEED_SECONDS_MAX, .rlim_max = SEED_SECONDS_MAX + 1};
-    (void)setrlimit(RLIMIT_CPU, &limit);
-    struct buf report;
-    buf_init(&report, REPORT_BYTES_MAX);
-    run_seed(a->seed,
-             a->plan,
-             a->layout,
-             (unsigned)a->older_level,
-             false,
-             &shared->result,
-             &report);
-    buf_deinit(&report);
-    struct point_walk walk = {.shared = shared};
-    reached_each(point_save, &walk);
-    shared->is_finished = true;
-    exit(0); /* a sanitizer's leak check may still fail the process */
-}
-
-/* Fills in result.failure if the child did not exit normally. */
-static void judge_child(int wait_status, struct child_report *shared)
+static void note_assertion(const char *text)
 {
     struct run_result *r = &shared->result;
-    if (WIFEXITED(wait_status) && WEXITSTATUS(wait_status) == 0 && shared->is_finished) {
-        return;
-    }
-    r->is_failed = true;
-    if (WIFSIGNALED(wait_status)) {
-        (void)snprintf(r->failure, sizeof r->failure, "signal %d", WTERMSIG(wait_status));
-    } else {
-        (void)snprintf(r->failure,
-                       sizeof r->failure,
-                       "exit status %d after the run (see above)",
-                       WIFEXITED(wait_status) ? WEXITSTATUS(wait_status) : -1);
-    }
+    (void)snprintf(r->failure, sizeof r->failure, "%.*s", (int)strcspn(text, "\n"), text);
 }
 
-static bool run_child(const struct arguments *a, struct child_report *shared)
+static uint64_t ms_of(struct timeval time)
 {
-    memset(shared, 0, sizeof *shared);
+    return (uint64_t)(time.tv_sec * 1000 + time.tv_usec / 1000);
+}
+
+/* A failed assertion, a leak or an endless loop ends only the child. */
+static struct run_result run_apart(const struct recipe *recipe, bool is_explained)
+{
+    struct run_result *r = &shared->result;
+    *r = (struct run_result){.is_failed = true};
     (void)fflush(stdout);
     pid_t pid = fork();
     if (pid == 0) {
-        child_run(a, shared);
+        (void)setrlimit(RLIMIT_CPU, &(struct rlimit){SEED_SECONDS_MAX, SEED_SECONDS_MAX + 1});
+        assert_report_to(note_assertion);
+        run_here(recipe, is_explained);
+        exit(0);
     }
-    int wait_status = 0;
-    if (pid < 0 || waitpid(pid, &wait_status, 0) != pid) {
+    int status = 0;
+    struct rusage used;
+    if (pid < 0 || wait4(pid, &status, 0, &used) != pid) {
         perror("fork");
-        return false;
+        exit(1);
     }
-    judge_child(wait_status, shared);
+    shared->cpu_ms = ms_of(used.ru_utime) + ms_of(used.ru_stime);
+    r->is_failed |= status != 0;
+    if (r->is_failed && r->failure[0] == '\0') {
+        (void)snprintf(r->failure,
+                       sizeof r->failure,
+                       WIFSIGNALED(status) ? "signal %d" : "exit status %d (see above)",
+                       WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
+    }
+    return *r;
+}
+
+static void print_result(const struct recipe *recipe, const struct run_result *r)
+{
+    (void)printf("%s seed=%" PRIu64, r->is_failed ? "FAIL" : "ok", recipe->seed);
+    (void)printf(" plan=%s", plan_name(recipe->plan));
+    if (r->is_failed) {
+        rows_print(" rows=", recipe->rows);
+        (void)printf(" %s\n", r->failure);
+        return;
+    }
+    rows_print(" active=", r->active_rows);
+    rows_print(" idle=", recipe->rows & ~r->active_rows);
+    if ((r->active_rows & WITH(UPGRADE)) != 0) {
+        (void)printf(" older=%u", r->older_level);
+    }
+    (void)printf(" nodes=%u groups=%" PRIu32, r->nodes, r->groups);
+    (void)printf(" layout=%s", layout_name(r->layout.kind));
+    (void)printf(" round_trip_ms=%" PRIu64, r->layout.round_trip_us / MS_US);
+    (void)printf(" virtual_s=%" PRIu64 " events=%" PRIu64, r->virtual_us / SECOND_US, r->events);
+    (void)printf(" ops=%" PRIu64 " faults=%" PRIu64, r->operations, r->faults);
+    (void)printf(" leader_changes=%" PRIu64 " cpu_ms=%" PRIu64, r->leader_changes, shared->cpu_ms);
+    (void)printf(" hash=%016" PRIx64 "\n", r->hash);
+}
+
+/* ---- shrinking ------------------------------------------------------------------------------- */
+
+static const char *next_letter(const char *text)
+{
+    while (*text != '\0' && !isalpha((unsigned char)*text)) {
+        text++;
+    }
+    return text;
+}
+
+static bool is_same_failure(const char *a, const char *b)
+{
+    for (unsigned i = 0; i < FAILURE_LETTERS; i++, a++, b++) {
+        a = next_letter(a);
+        b = next_letter(b);
+        if (*a != *b || *a == '\0') {
+            return *a == *b;
+        }
+    }
     return true;
 }
 
-static struct child_report *map_shared(void)
+/* Drops one row after the other while the seed fails alike, until each that is left is needed. */
+static void shrink(struct recipe recipe, const char *failure)
 {
-    void *memory = mmap(NULL,
-                        sizeof(struct child_report),
-                        PROT_READ | PROT_WRITE,
-                        MAP_SHARED | MAP_ANONYMOUS,
-                        -1,
-                        0);
-    return memory != MAP_FAILED ? memory : NULL;
+    struct coverage coverage = shared->coverage;
+    for (unsigned i = 0, kept = 0; kept < ROW_COUNT; i = (i + 1) % ROW_COUNT, kept++) {
+        struct recipe fewer = recipe;
+        fewer.rows &= ~(UINT64_C(1) << i);
+        fewer = plan_choose(&fewer, ROWS_ALL);
+        if (fewer.rows != recipe.rows && run_apart(&fewer, false).is_failed &&
+            is_same_failure(failure, shared->result.failure)) {
+            recipe = fewer;
+            kept = 0;
+        }
+    }
+    shared->coverage = coverage;
+    (void)printf("    shrunk: dougong-sim run --trace --seed %" PRIu64, recipe.seed);
+    (void)printf(" --plan %s", plan_name(recipe.plan));
+    rows_print(" --only ", recipe.rows);
+    if ((recipe.rows & WITH(DISTANCE)) != 0 && recipe.layout != LAYOUT_DISTANT) {
+        (void)printf(" --layout %s", layout_name(recipe.layout));
+    }
+    if ((recipe.rows & WITH(UPGRADE)) != 0 && recipe.older_level != LEVEL_NEWEST) {
+        (void)printf(" --older %" PRIu64, recipe.older_level);
+    }
+    (void)printf("\n");
 }
 
-static void print_suite_line(uint64_t seed, const struct run_result *r)
+/* ---- commands -------------------------------------------------------------------------------- */
+
+static int command_run(const struct arguments *a)
 {
-    if (r->is_failed) {
-        (void)printf("FAIL seed=%" PRIu64 " %s\n", seed, r->failure);
-        return;
+    struct recipe recipe = plan_choose(&a->demands, a->without);
+    if (recipe.is_traced) {
+        run_here(&recipe, true);
     }
-    (void)printf("ok seed=%" PRIu64 " plan=%s nodes=%u groups=%" PRIu32 " ops=%" PRIu64
-                 " faults=%" PRIu64 " crashes=%" PRIu64 " leader_changes=%" PRIu64,
-                 seed,
-                 plan_name(r->kind),
-                 r->nodes,
-                 r->groups,
-                 r->operations,
-                 r->faults,
-                 crashes(r),
-                 r->leader_changes);
-    print_layout(&r->layout);
-    (void)printf("%s hash=%016" PRIx64 "\n", r->has_missed_goal ? " goal=missed" : "", r->hash);
+    struct run_result result = recipe.is_traced ? shared->result : run_apart(&recipe, true);
+    print_result(&recipe, &result);
+    if (result.is_failed && !recipe.is_traced) {
+        shrink(recipe, result.failure);
+    }
+    return result.is_failed ? 1 : 0;
 }
 
-static int command_suite(const struct arguments *a, bool hash_only)
+/* Only the first failure is shrunk, and at the end, because that takes many runs. */
+static int command_suite(struct arguments *a, bool has_only_hashes)
 {
-    struct child_report *shared = map_shared();
-    if (shared == NULL) {
-        perror("mmap");
-        return 1;
-    }
-    static uint64_t totals[POINTS_MAX];
-    struct summary summary = {0};
+    struct recipe first = {0};
+    struct run_result of_first = {0};
     uint64_t failed = 0;
-    for (uint64_t seed = a->from; seed < a->from + a->count; seed++) {
-        struct arguments of_child = *a;
-        of_child.seed = seed;
-        if (!run_child(&of_child, shared)) {
-            return 1;
+    for (uint64_t i = 0; i < a->count; i++, a->demands.seed++) {
+        struct recipe recipe = plan_choose(&a->demands, a->without);
+        struct run_result result = run_apart(&recipe, false);
+        if (result.is_failed && failed++ == 0) {
+            first = recipe;
+            of_first = result;
         }
-        failed += shared->result.is_failed ? 1 : 0;
-        for (unsigned i = 0; i < POINTS_MAX; i++) {
-            totals[i] += shared->point_count[i];
-        }
-        if (hash_only) {
-            (void)printf("%" PRIu64 " %016" PRIx64 "\n", seed, shared->result.hash);
+        if (has_only_hashes) {
+            (void)printf("%" PRIu64 " %016" PRIx64 "\n", recipe.seed, result.hash);
         } else {
-            print_suite_line(seed, &shared->result);
-            summary_add(&summary, &shared->result);
+            print_result(&recipe, &result);
         }
     }
-    (void)munmap(shared, sizeof *shared);
-    if (!hash_only) {
-        struct point_walk walk = {.totals = totals};
-        reached_each(point_print, &walk);
-        bool is_in_vain = !summary_report(&summary, &(struct suite){a->plan, a->from, a->count});
-        if (is_in_vain) {
-            (void)printf("FAIL too many runs in vain\n");
+    if (!has_only_hashes) {
+        coverage_print(&shared->coverage);
+        if (failed > 0) {
+            shrink(first, of_first.failure);
         }
-        (void)printf("%" PRIu64 " passed, %" PRIu64 " failed\n",
-                     a->count - failed,
-                     failed + (is_in_vain ? 1 : 0));
-        failed += is_in_vain ? 1 : 0;
+        (void)printf("%" PRIu64 " passed, %" PRIu64 " failed\n", a->count - failed, failed);
     }
     return failed > 0 ? 1 : 0;
+}
+
+static int command_rows(void)
+{
+    for (enum plan_kind kind = 0; kind < PLAN_KIND_COUNT; kind++) {
+        (void)printf("%s%s", kind == 0 ? "plans: " : ",", plan_name(kind));
+    }
+    (void)printf("\n");
+    rows_print_table();
+    return 0;
 }
 
 int main(int argc, char **argv)
@@ -363,18 +289,30 @@ int main(int argc, char **argv)
     /* Freed memory stays in the process, because faulting it in again is a large part of a run. */
     (void)mallopt(M_MMAP_MAX, 0);
     (void)mallopt(M_TRIM_THRESHOLD, INT_MAX);
-    struct arguments a;
-    if (argc < 2 || !parse_arguments(argc, argv, &a)) {
-        return usage();
+    shared = mmap(NULL, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    ensure(shared != MAP_FAILED);
+    struct arguments a = {.demands = RECIPE_ANY(1), .count = 1};
+    for (int i = 2; i < argc; i++) {
+        if (strcmp(argv[i], "--trace") == 0) {
+            a.demands.is_traced = true;
+        } else if (++i == argc || !parse_option(argv[i - 1], argv[i], &a)) {
+            char problem[128];
+            (void)snprintf(problem,
+                           sizeof problem,
+                           "%s is unknown or has no valid value",
+                           argv[i - 1]);
+            return usage(problem);
+        }
     }
-    if (strcmp(argv[1], "run") == 0) {
-        return command_run(&a);
+    const char *command = argc > 1 ? argv[1] : "";
+    if (plan_objection(&a.demands) != NULL) {
+        return usage(plan_objection(&a.demands));
     }
-    if (strcmp(argv[1], "suite") == 0) {
-        return command_suite(&a, false);
+    if (strcmp(command, "suite") == 0 || strcmp(command, "hash") == 0) {
+        return command_suite(&a, strcmp(command, "hash") == 0);
     }
-    if (strcmp(argv[1], "hash") == 0) {
-        return command_suite(&a, true);
+    if (strcmp(command, "rows") == 0) {
+        return command_rows();
     }
-    return usage();
+    return strcmp(command, "run") == 0 ? command_run(&a) : usage("no such command");
 }

@@ -8,10 +8,13 @@
 #include "sim/client_kinds.h"
 #include "sim/run_internal.h"
 
+/* A run of several nodes goes on until it has had this much, and fails if it cannot. */
+#define OPERATIONS_MIN 50u
+#define FAULTS_MIN 3u
+#define EXTENSIONS 4u /* of a second each, for rows that have not been active */
 #define ROUND_PATIENCE_US (15 * SECOND_US)
 #define CALM_US SECOND_US         /* how long clients continue after healing */
 #define SETTLE_US (2 * SECOND_US) /* wait after forming before elections are banned */
-#define CLOSE_US (100 * MS_US)    /* for a node to see a client go, in the short plans */
 #define SETTLE_GAP_US (20 * MS_US)
 #define FORM_PATIENCE_US (20 * SECOND_US)   /* until all groups have leaders */
 #define EXTENSION_US (60 * SECOND_US)       /* extra time to reach the run's minimums */
@@ -28,13 +31,13 @@
 #define HEAVY_PATIENCE_US (60 * SECOND_US)
 #define HEAVY_SEGMENT_BYTES (8u * MIB)
 #define HEAVY_SEGMENTS 16u
-#define HEAVY_RESERVE_BYTES (64u * MIB)    /* also bounds how much the log may buffer */
-#define SPARE_US (6 * SECOND_US)           /* how long spare_one keeps a node down */
-#define SPARE_OPERATIONS 20u               /* operations that must finish in that time */
-#define LOG_SLACK 3u                       /* segments allowed beyond log_segments */
-#define EXPIRY_PATIENCE_US (9 * SECOND_US) /* longest TTL, two clock jumps and a margin */
-#define WAITERS_LINGER_US (4 * SECOND_US)  /* the part of that in which waiters go on */
-#define LEASES_PATIENCE_US (3 * SECOND_US) /* after that, for the last lease to end */
+#define HEAVY_RESERVE_BYTES (64u * MIB) /* also bounds how much the log may buffer */
+#define SPARE_US (15 * SECOND_US)       /* how long spare_one may keep a node down */
+#define SPARE_OPERATIONS 20u            /* operations that must finish in that time */
+#define LOG_SLACK 3u                    /* segments allowed beyond log_segments */
+#define TTL_US (3200 * MS_US)           /* the longest time to live, and a margin */
+#define JUMPS_US (6 * SECOND_US)        /* Clocks that have jumped make it so much longer. */
+#define LEASES_PATIENCE_US (12 * SECOND_US)
 #define BOOT_GAP_US_MAX (500 * MS_US)
 #define EVENTS_MAX 20000000u
 
@@ -250,31 +253,14 @@ static bool is_repaired(const struct run *r)
 
 static bool has_operations(const struct run *r)
 {
-    uint64_t least =
-        plan_is_short(&r->plan) || r->plan.is_shortened ? RUN_OPERATIONS_FEW : RUN_OPERATIONS_MIN;
-    return !is_cluster(r) || r->workload.operations >= least;
+    return !is_cluster(r) || r->workload.operations >= OPERATIONS_MIN;
 }
 
-static bool has_faults(const struct run *r)
+static bool has_trouble(const struct run *r)
 {
-    return !r->plan.has_faults || faults_count(&r->world) >= RUN_FAULTS_MIN;
-}
-
-static bool has_leader_changes(const struct run *r)
-{
-    return !r->plan.has_faults || r->watch.leader_changes >= RUN_LEADER_CHANGES_MIN;
-}
-
-static bool has_minimum(const struct run *r)
-{
-    bool has_trouble = r->plan.admin.is_on || r->plan.kind == PLAN_COPIES || r->plan.is_shortened ||
-                       (has_faults(r) && has_leader_changes(r));
-    return !is_cluster(r) || (has_operations(r) && has_trouble);
-}
-
-static bool has_all(const struct run *r)
-{
-    return has_minimum(r) && run_has_purpose(r);
+    bool is_due =
+        is_cluster(r) && r->plan.has_faults && r->plan.faults_us > 0 && !r->plan.admin.is_on;
+    return !is_due || (faults_count(&r->world) >= FAULTS_MIN && r->watch.leader_changes > 0);
 }
 
 /* ---- phases ---------------------------------------------------------------------------------- */
@@ -318,20 +304,42 @@ void run_form(struct run *r)
     }
 }
 
-/* Runs for the planned time, then until the minimums are met, forcing a leader change if needed. */
+/* Stops the node if it runs an older build. From now on it starts with the newest. */
+static void upgrade_one(struct run *r, struct sim_env *e)
+{
+    e->options.older_build_per_mille = 0;
+    if (is_running(r) && e->is_up && e->is_older) {
+        sim_env_stop(e);
+        run_for(r, SECOND_US);
+    }
+}
+
+/* Runs for the planned time, and a little longer while some row has not been active. */
 static void work(struct run *r)
 {
     struct repeats before = repeats_so_far();
-    run_for(r, r->plan.faults_us);
+    uint64_t us = r->plan.faults_us;
+    if (r->plan.is_upgraded_early) {
+        run_for(r, us / 2);
+        for (unsigned i = 0; i < r->plan.nodes; i++) {
+            upgrade_one(r, &r->nodes[i]);
+        }
+        us -= us / 4;
+    }
+    run_for(r, us);
     if (r->plan.kind == PLAN_CALM) {
         repeats_expect_none(&r->world, &before);
     }
+    for (unsigned i = 0; i < EXTENSIONS && is_running(r) && r->plan.kind == PLAN_SWARM; i++) {
+        r->active_rows |= coverage_active_rows(r);
+        run_for(r, r->active_rows != r->plan.rows ? world_paced(&r->world, SECOND_US) : 0);
+    }
     uint64_t until_us = r->world.now_us + world_paced(&r->world, EXTENSION_US);
-    while (is_running(r) && !has_all(r) && r->world.now_us < until_us) {
-        if (!has_leader_changes(r)) {
+    while (is_running(r) && !has_trouble(r) && r->world.now_us < until_us) {
+        if (r->watch.leader_changes == 0) {
             faults_force_leader_change(&r->faults);
         }
-        (void)run_until_true(r, has_all, FORCE_GAP_US);
+        (void)run_until_true(r, has_trouble, FORCE_GAP_US);
     }
 }
 
@@ -346,35 +354,6 @@ static void expect(struct run *r,
     }
 }
 
-static void change_members(struct run *r)
-{
-    expect(r, is_placed, FORM_PATIENCE_US, "the founders do not get a map");
-    if (!is_running(r)) {
-        return;
-    }
-    admin_start(&r->admin);
-    if (r->plan.kind == PLAN_LEASES) {
-        run_leases(r);
-    } else if (r->plan.kind == PLAN_RESTARTS) {
-        run_restarts(r);
-    } else if (r->plan.kind == PLAN_JOINS) {
-        run_joins(r);
-    } else if (r->plan.kind == PLAN_CUTS) {
-        run_cuts(r);
-    } else if (r->plan.kind == PLAN_ZONES) {
-        run_zones(r);
-    } else if (r->plan.kind == PLAN_BACKLOG) {
-        run_backlog(r);
-    } else if (r->plan.story != STORY_NONE) {
-        return; /* The story changes the members itself. */
-    } else if (r->plan.scenario == SCENARIO_NONE) {
-        steps_start(&r->steps);
-    } else {
-        scenario_start(&r->scenario);
-        expect(r, is_scenario_done, SCENARIO_PATIENCE_US, "the scenario does not come to its end");
-    }
-}
-
 /* Checks that rebuilt replicas count fully: the cluster must survive the loss of any one node. */
 static void spare_one(struct run *r)
 {
@@ -385,7 +364,11 @@ static void spare_one(struct run *r)
     uint64_t before = r->workload.operations;
     e->is_kept_down = true;
     sim_env_crash(e, SIM_CRASH_POWER_LOSS);
-    run_for(r, world_paced(&r->world, SPARE_US));
+    uint64_t until_us = r->world.now_us + world_paced(&r->world, SPARE_US);
+    while (is_running(r) && r->world.now_us < until_us &&
+           r->workload.operations < before + SPARE_OPERATIONS) {
+        run_for(r, SECOND_US);
+    }
     if (is_running(r) && r->workload.operations < before + SPARE_OPERATIONS) {
         world_fail(&r->world, "%s cannot be spared after a rebuild", e->name);
     }
@@ -410,12 +393,9 @@ static void scrub(struct run *r)
 static void upgrade(struct run *r)
 {
     for (unsigned i = 0; is_running(r) && i < r->plan.nodes; i++) {
-        struct sim_env *e = &r->nodes[i];
-        e->options.older_build_per_mille = 0;
-        if (e->is_up && e->is_older) {
-            reached("sim: a node is upgraded while clients go on");
-            sim_env_stop(e);
-            run_for(r, SECOND_US);
+        bool is_older = r->nodes[i].is_older;
+        upgrade_one(r, &r->nodes[i]);
+        if (is_older) {
             expect(r, is_all_up, ANSWER_PATIENCE_US, "an upgraded node does not come back");
         }
     }
@@ -476,7 +456,7 @@ static void heal(struct run *r)
     expect(r, has_operations, OPERATIONS_PATIENCE_US, "clients got too few answers");
     expect(r, is_admin_done, REPAIR_PATIENCE_US, "the changes of members do not come to an end");
     scrub(r);
-    if (r->plan.kind == PLAN_ROT) {
+    if (plan_has(&r->plan, WITH(ROT)) && r->world.fault_count[SIM_FAULT_REBUILD] > 0) {
         spare_one(r);
     }
     upgrade(r);
@@ -485,23 +465,16 @@ static void heal(struct run *r)
     expect(r, are_backups_idle, REPAIR_PATIENCE_US, "no backup succeeds after healing");
     clients_end(r, CLIENTS_END_WHEN_HEALED);
     expect(r, is_idle, ANSWER_PATIENCE_US, "clients still wait for answers after healing");
+    if (r->plan.cache.is_on && !r->plan.cache.has_story && is_running(r)) {
+        run_evictions(r); /* The last waiters need writes. */
+    }
     if (r->plan.kind == PLAN_SPREAD) {
         run_spread_judge(r);
-        run_for(r, r->plan.has_faults ? EXPIRY_PATIENCE_US : world_paced(&r->world, CALM_US));
-        return;
     }
-    if (plan_has_outages(&r->plan)) {
-        /* The story has ended at rest, and the heartbeats of so many nodes are dear. */
-        expect(r,
-               are_lock_clients_gone,
-               EXPIRY_PATIENCE_US + LEASES_PATIENCE_US,
-               "a lease outlives its client");
-        return;
-    }
-    run_for(r, WAITERS_LINGER_US);
+    run_for(r, world_paced(&r->world, CALM_US) - CALM_US + TTL_US);
     clients_end(r, CLIENTS_END_AFTER_WRITERS);
     expect(r, are_waiters_idle, ANSWER_PATIENCE_US, "a waiter is not served after healing");
-    run_for(r, EXPIRY_PATIENCE_US - WAITERS_LINGER_US);
+    run_for(r, r->world.fault_count[SIM_FAULT_CLOCK_JUMP] > 0 ? JUMPS_US : 0);
     clients_end(r, CLIENTS_END_LAST);
     expect(r, are_streams_idle, ANSWER_PATIENCE_US, "a reader of streams does not give up");
     expect(r, are_znodes_at_rest, REPAIR_PATIENCE_US, "a session or a znode outlives its time");
@@ -528,9 +501,8 @@ static void read_all(struct run *r, unsigned node, const char *what)
     expect(r, is_idle, ANSWER_PATIENCE_US, "the last reader still waits for answers");
     expect(r, are_waiters_idle, ANSWER_PATIENCE_US, "the awaited keys cannot be read");
     expect(r, are_streams_idle, OPERATIONS_PATIENCE_US, "the streams cannot be read");
-    run_for(r, r->plan.kind > PLAN_WAITERS ? CLOSE_US : SECOND_US);
     /* A node that dials a seed at its port for clients may have hung up just now. */
-    expect(r, are_conns_closed, CLOSE_US, "connections stay open after their clients left");
+    expect(r, are_conns_closed, SECOND_US, "connections stay open after their clients left");
 }
 
 /* Reads all keys through every node. This long after healing, any election is a failure. */
@@ -557,27 +529,22 @@ static void compare(struct run *r, bool is_synced)
     roster_audit_rows(&r->watch.roster, is_synced);
 }
 
-/* Has one client fill and free disks: twice all of them, then a random number. */
+/* Has one client fill and free the disks, mostly all of them. */
 static void fill_and_free(struct run *r)
 {
     r->watch.are_terms_fixed = false; /* a node with a full disk hands over its groups */
-    for (unsigned round = 0; round < (r->plan.is_shortened ? 1 : 3) && is_running(r); round++) {
-        unsigned node = (unsigned)prng_below(&r->prng, r->plan.nodes);
-        unsigned some = 1 + (unsigned)prng_below(&r->prng, r->plan.nodes);
-        disk_filler_start(&r->disk_filler, node, round < 2 ? r->plan.nodes : some, round == 1);
-        uint64_t us = r->world.round_trip_us > 0 ? FREE_DISTANT_US : FREE_PATIENCE_US;
-        expect(r, is_freed, us, "disks that are full are not freed");
-    }
+    unsigned node = run_pick_node(r);
+    unsigned some = 1 + (unsigned)prng_below(&r->prng, r->plan.nodes);
+    uint64_t way = prng_below(&r->prng, 3);
+    disk_filler_start(&r->disk_filler, node, way < 2 ? r->plan.nodes : some, way == 1);
+    uint64_t us = r->world.round_trip_us > 0 ? FREE_DISTANT_US : FREE_PATIENCE_US;
+    expect(r, is_freed, us, "disks that are full are not freed");
     compare(r, false);
 }
 
-/* Runs the slow-read check on clusters that have cache misses and the default memory budget. */
 static void read_slowly(struct run *r)
 {
     const struct sim_env_options *o = &r->plan.env;
-    if (!is_running(r) || !plan_has_slow_reads(&r->plan)) {
-        return;
-    }
     slow_reads_start(&r->slow_reads, o->election_timeout_ms * MS_US / HEARTBEATS);
     run_for(r, SLOW_READS_US);
     slow_reads_stop(&r->slow_reads);
@@ -648,7 +615,7 @@ static bool can_log_fragments(const struct run *r)
 /* Runs the heavy check. There are no faults, so only the value's size can cause an election. */
 static void bear_heavy(struct run *r)
 {
-    if (!is_running(r) || !r->plan.has_heavy || !can_log_fragments(r)) {
+    if (!can_log_fragments(r)) {
         return;
     }
     /* From now on a snapshot may carry the value, as thousands of pages. */
@@ -684,46 +651,71 @@ static void rot(struct run *r)
 unsigned run_pick_node(struct run *r)
 {
     unsigned node = (unsigned)prng_below(&r->prng, r->plan.nodes);
-    while (r->nodes[node].is_vacant) {
+    while (r->nodes[node].is_vacant || (r->nodes[node].has_refused && is_cluster(r))) {
         node = (node + 1) % r->plan.nodes;
     }
     return node;
 }
 
-static void check_minimum(struct run *r)
+/* Each of these checks costs about as much as the rest of a run, so a run has at most one. */
+static void check_further(struct run *r)
 {
-    if (!r->world.is_failed && !has_minimum(r)) {
-        world_fail(&r->world,
-                   "too little happened: %" PRIu64 " operations, %" PRIu64 " faults, %" PRIu64
-                   " changes of leaders, %" PRIu64 " snapshots, %" PRIu64
-                   " segments released, %" PRIu64 " refused for space, %" PRIu64 " rebuilds",
-                   r->workload.operations,
-                   faults_count(&r->world),
-                   r->watch.leader_changes,
-                   r->watch.snapshots,
-                   r->watch.segments_released,
-                   r->workload.no_space,
-                   r->world.fault_count[SIM_FAULT_REBUILD]);
+    const struct plan *plan = &r->plan;
+    if (!is_running(r) || plan->kind != PLAN_SWARM) {
+        return;
+    }
+    if (plan->has_heavy) {
+        bear_heavy(r);
+    } else if (plan_has(plan, WITH(FULL)) && prng_chance(&r->prng, 700 / plan_crowd(plan))) {
+        fill_and_free(r);
+    } else if (plan_has(plan, WITH(COLD)) && !plan_has(plan, WITH(SMALL_BUFFERS)) &&
+               prng_chance(&r->prng, 100)) {
+        read_slowly(r);
     }
 }
+
+static void run_failover(struct run *r)
+{
+    failover_start(&r->failover);
+}
+
+static void run_gateways(struct run *r)
+{
+    orphans_start(&r->orphans);
+}
+
+static void run_scenario(struct run *r)
+{
+    scenario_start(&r->scenario);
+    expect(r, is_scenario_done, SCENARIO_PATIENCE_US, "the scenario does not come to its end");
+}
+
+static void (*const stories[])(struct run *r) = {
+#define PLAN(constant, name, per_mille, pick, story, ...) story,
+#include "sim/plans/plans.def"
+#undef PLAN
+};
 
 static void start_trouble(struct run *r)
 {
     if (r->plan.admin.is_on) {
-        change_members(r);
+        expect(r, is_placed, FORM_PATIENCE_US, "the founders do not get a map");
+    }
+    if (!is_running(r)) {
+        return;
+    }
+    if (r->plan.admin.is_on) {
+        admin_start(&r->admin);
     }
     splitter_start(&r->splitter);
-    if (r->plan.kind == PLAN_FAILOVER && is_running(r)) {
-        failover_start(&r->failover);
-    } else if (r->plan.kind == PLAN_GATEWAYS && is_running(r)) {
-        orphans_start(&r->orphans);
-    } else if (r->plan.kind == PLAN_SPREAD && is_running(r)) {
-        run_spread(r);
-    } else if (r->plan.story != STORY_NONE && is_running(r)) {
-        run_subscribers(r);
-    } else if (r->plan.kind == PLAN_COPIES && is_running(r)) {
-        run_copies(r);
-    } else if (r->plan.has_faults) {
+    if (stories[r->plan.kind] != NULL) {
+        stories[r->plan.kind](r);
+        return;
+    }
+    if (r->plan.admin.is_on) {
+        steps_start(&r->steps);
+    }
+    if (r->plan.has_faults) {
         faults_start(&r->faults);
     }
 }
@@ -735,6 +727,10 @@ void run_await_backups(struct run *r)
 
 void run_phases(struct run *r)
 {
+    if (r->plan.kind >= PLAN_VOLUMES) {
+        stories[r->plan.kind](r);
+        return;
+    }
     run_form(r);
     clients_start(r);
     if (plan_has_outages(&r->plan)) {
@@ -744,28 +740,24 @@ void run_phases(struct run *r)
     }
     run_start_backups(r);
     work(r);
-    goal_pursue(r);
     heal(r);
-    if (r->plan.cache.is_on && is_running(r)) {
+    if (r->plan.cache.has_story && is_running(r)) {
         run_evictions(r);
     }
     read_everywhere(r, "at the end");
-    read_slowly(r);
     compare(r, false);
-    if (r->plan.kind == PLAN_FULL) {
-        fill_and_free(r);
-    } else if (plan_has_backups(&r->plan)) {
+    if (plan_has_backups(&r->plan)) {
         run_finish_backups(r);
         return; /* It is the new cluster that is restarted. */
     }
-    bear_heavy(r);
+    check_further(r);
     restart_all(r);
     read_all(r, run_pick_node(r), "after a clean restart");
     compare(r, true);
     if (is_running(r) && !is_cluster(r) && prng_chance(&r->prng, 500)) {
         rot(r);
     }
-    check_minimum(r);
+    expect(r, has_trouble, 0, "too few faults have struck, or no leader has changed");
     if (is_running(r) && r->plan.kind == PLAN_COPIES) {
         run_copies_restore_all(r);
     }
@@ -783,11 +775,7 @@ void run_compare_at_rest(struct run *r)
 void run_restore_phases(struct run *r, struct run *old)
 {
     run_form(r);
-    if (r->plan.admin.is_on) {
-        change_members(r);
-    }
-    splitter_start(&r->splitter);
-    faults_start(&r->faults);
+    start_trouble(r);
     run_start_restore(r, old);
     (void)run_until_true(r, are_backups_idle, r->plan.faults_us);
     run_end_faults(r);

@@ -19,9 +19,9 @@
 #include "sim/clients/times.h"
 #include "sim/clients/txn/transactions.h"
 #include "sim/clients/whole_pipelines.h"
+#include "sim/faults/outages.h"
 #include "sim/plans/cuts.h"
 #include "sim/plans/failover.h"
-#include "sim/plans/goals.h"
 #include "sim/plans/orphans.h"
 #include "sim/run.h"
 
@@ -60,7 +60,7 @@ struct run {
     struct subscribers subscribers;
     struct backups backups;
     struct restorer restorer;
-    struct archiver *archiver; /* NULL outside the plan `deltas`, like the next */
+    struct archiver *archiver; /* NULL without the row `deltas`, like the next */
     struct replayer *replayer;
     struct cuts_story cuts;
     struct admin admin;
@@ -69,8 +69,8 @@ struct run {
     struct scenario scenario;
     struct skew skew;
     struct majorities majorities;
-    enum run_content goal;            /* or GOAL_NONE */
-    bool contains[RUN_CONTENT_COUNT]; /* as far as a story has noted it */
+    uint64_t active_rows;
+    uint64_t keys_ended;
     bool has_queued; /* A node was seen to fill as many copies at a time as it may. */
     struct prng prng;
     struct buf *report;
@@ -84,17 +84,16 @@ void run_restore_phases(struct run *r, struct run *old);
 void run_form(struct run *r);
 void run_end_faults(struct run *r);
 void run_compare_at_rest(struct run *r);
-/* These drive the tools of the plans `backups` and `deltas` (plans/backups.c). */
+/* These drive the tools of the rows `backups` and `deltas` (plans/backups.c). */
 void run_start_backups(struct run *r);
 void run_finish_backups(struct run *r);
 void run_start_restore(struct run *r, struct run *old);
 void run_finish_restore(struct run *r);
 /* Runs until those tools are idle. */
 void run_await_backups(struct run *r);
-/* These take the last deltas, begin their replay, and say what a run contains (plans/deltas.c). */
+/* These take the last deltas, and begin their replay (plans/deltas.c). */
 void run_deltas_finish(struct run *r);
 void run_deltas_replay(struct run *r, struct run *old);
-void run_deltas_note(const struct run *r, bool out_contains[RUN_CONTENT_COUNT]);
 void run_for(struct run *r, uint64_t us);
 /* Returns a random machine that is not vacant. */
 unsigned run_pick_node(struct run *r);
@@ -104,7 +103,7 @@ void run_spread(struct run *r);
 void run_spread_judge(struct run *r);
 /* Tells a story about named locks (plans/leases_stories.c). */
 void run_leases(struct run *r);
-/* Tells the story of the plan `subscribers` (plans/subscribers_stories.c). */
+/* Tells the stories of the plans `spared` and `apart` (plans/subscribers_stories.c). */
 void run_subscribers(struct run *r);
 /* Restarts the nodes in turn, and judges what the clients of the others see (plans/restarts.c). */
 void run_restarts(struct run *r);
@@ -123,19 +122,18 @@ void run_recovery(struct run *r);
 /* Does the same in the plan `sealed` (plans/sealed.c). */
 void run_sealed(struct run *r);
 /* Does the same for the two clusters of the plan `switchover` (plans/switchover.c). */
+void run_two_clusters(struct run *source);
 void run_switchover(struct run *source, struct run *standby);
 /* Turns the usual checkers off, for a plan that has its own. */
 void run_take_over(struct run *r, void *owner, void (*turned)(void *owner, struct sim_env *e));
-/* Tries the limit of a healed cluster, and lifts it in the end (plans/evictions_story.c). */
+/* Lifts the limit of a healed cluster, perhaps after a story (plans/evictions_story.c). */
 void run_evictions(struct run *r);
 /* Tells stories about copied directories (plans/copies_stories.c). The second ends the run. */
 void run_copies(struct run *r);
 void run_copies_restore_all(struct run *r);
-/* Ends a run of the plan `changes` whose members are fixed (plans/changes.c). */
+/* Ends a run with the row `changes` (plans/changes.c). */
 void run_changes_go_back(struct run *r);
-/* Returns whether the event that the plan is meant to cause has happened. */
-bool run_has_purpose(const struct run *r);
-/* Returns true if the run has a goal, and does not contain it yet. */
-bool run_lacks_goal(const struct run *r);
+/* Returns whether all directories of a healed cluster can go back to copies. */
+bool run_may_go_back(const struct run *r);
 
 #endif

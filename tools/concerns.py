@@ -1,7 +1,7 @@
 """Which tests concern one file, the closest first, for `make test-for`.
 
 Nobody keeps a list for this. The names of the tests, their includes and imports, the sources in
-`@long(...)` and in seeds.py, and the planted defects already say what belongs together.
+`@long(...)`, and the planted defects already say what belongs together.
 """
 
 import re
@@ -19,7 +19,7 @@ ITSELF, NAMED_ALIKE, CATCHES_ITS_DEFECT, NAMES_IT, SAME_ROOM, UNRELATED = range(
 class Test(NamedTuple):
     name: str  # Its first word is its kind.
     cost: float
-    path: str  # A plan of the simulator has none.
+    path: str  # The simulator has none.
     sources: Sequence[str]
 
 

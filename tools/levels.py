@@ -6,9 +6,13 @@ from collections.abc import Iterator, Mapping
 HEADER = "src/base/level.h"
 
 
+def released_in(text: str) -> list[int]:
+    return [int(n) for n in re.findall(r"#define LEVELS_RELEASED (.*)", text)[0].split(",")]
+
+
 def check(texts: Mapping[str, str]) -> Iterator[str]:
     text = texts[HEADER]
-    released = [int(n) for n in re.findall(r"#define LEVELS_RELEASED (.*)", text)[0].split(",")]
+    released = released_in(text)
     for level in released:
         if f"tests/released/{level}/commit" not in texts:
             yield f"{HEADER}: level {level} is called released, but tests/released lacks it"

@@ -152,32 +152,12 @@ def unit(tier: str, build: str = seeds.CHECKED) -> Iterator[Suite]:
             yield single(part, path=str(source))
 
 
-def simulated(plan: seeds.Plan, parts: list[Part], has_quotas: bool = False) -> Suite:
-    def judge(verdicts: list[Verdict]) -> Iterator[Verdict]:
-        if plan.checked:
-            yield seeds.same_traces(plan, verdicts)
-        if has_quotas:
-            yield from seeds.quotas(plan, verdicts)
-
-    return Suite(
-        f"{plan.title}, from {plan.seeds[0]}", parts, plan.sources, judge=judge, counts="seeds"
-    )
+def simulated(parts: list[Part]) -> Suite:
+    return Suite("sim", parts, ["sim/", "src/"], judge=seeds.judge, counts="seeds")
 
 
 def sim(tier: str) -> Iterator[Suite]:
-    for plan in seeds.PLANS:
-        if tier in ("proof", "changed"):
-            for piece in seeds.in_pieces(plan) if tier == "changed" else [plan]:
-                yield simulated(piece, seeds.all_seeds(piece), has_quotas=True)
-        elif some := plan.quick if tier == "quick" else seeds.sample(plan):
-            if tier != "checked":
-                plan = replace(plan, checked=0)
-                yield simulated(plan, seeds.one_by_one(plan, some))
-            elif seeds.is_checked_by_make_test(plan):
-                yield simulated(plan, seeds.one_by_one(plan, some[:1]))
-    for name, seed in seeds.pinned() if tier in ("proof", "changed") else []:
-        part = seeds.part("sim pinned", seeds.FAST, name, range(seed, seed + 1))
-        yield Suite(f"{part.name} {part.detail}", [part], ["tests/seeds.txt"], counts="seeds")
+    yield simulated(seeds.of_tier(tier))
 
 
 def scale() -> Suite:
@@ -190,9 +170,7 @@ def scale() -> Suite:
 
 
 def soak(wanted: range) -> list[Suite]:
-    """A tenth of the seeds also runs with sanitizers."""
-    plan = seeds.Plan("", wanted, sample=0, checked=len(wanted) // 10 + 1)
-    return [simulated(plan, seeds.all_seeds(plan))]
+    return [simulated(seeds.swarm(wanted))]
 
 
 def tiers_in(source: str) -> dict[str, list[str]]:
@@ -284,11 +262,8 @@ def arm64() -> Iterator[Suite]:
         yield single(part)
         if MAPS_MEMORY.search(suite.path):
             yield single(replace(part, name=f"{part.name}, 64 KiB", env=part.env | LARGE_PAGES))
-    for plan in seeds.ON_BOTH_PROCESSORS:
-        builds = (seeds.FAST, seeds.ARM64)
-        both = [seeds.part(plan.title, build, plan.name, plan.seeds) for build in builds]
-        # The machine's openssl.cnf may choose other handshakes than the sysroot's.
-        yield simulated(plan, [replace(each, env={"OPENSSL_CONF": os.devnull}) for each in both])
+    # The machine's openssl.cnf may choose other handshakes than the sysroot's.
+    yield simulated([replace(p, env={"OPENSSL_CONF": os.devnull}) for p in seeds.of_tier("arm64")])
     argv = [PYTHON, "tests/arm64/test_processors.py"]
     part = Part("both processors", argv, env=SAMPLED, starts_nodes=True, shown=".")
     yield single(replace(part, guessed_seconds=BOTH_PROCESSORS_SECONDS))

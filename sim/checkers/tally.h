@@ -4,7 +4,7 @@
 
 #include "sim/faults/faults.h"
 
-#define TALLY_DONE_MIN 20u
+#define TALLY_DONE_MIN 10u
 
 struct tally {
     uint64_t done;

@@ -394,6 +394,7 @@ static void take_pipelined(struct workload_client *c,
         fail_pipeline(c, command, v);
     }
     w->operations += fate == FATE_TOLD ? 1 : 0;
+    w->pipelined += fate == FATE_TOLD ? 1 : 0;
     w->refused += fate == FATE_REFUSED ? 1 : 0;
     w->unknown += fate == FATE_UNKNOWN ? 1 : 0;
     if (c->pending_count == 0 && pipeline_is_unsure(c->pipeline)) {

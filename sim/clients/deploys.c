@@ -56,8 +56,9 @@ static void fire_act(void *owner, void *item, uint64_t tag)
 
 static void act_later(struct deploy_client *c)
 {
-    uint64_t us =
-        prng_between(&c->deploys->prng, 1, is_deployer(c) ? DEPLOY_GAP_US_MAX : CALL_GAP_US_MAX);
+    uint64_t us = workload_rest_us(c->asker.workload,
+                                   &c->deploys->prng,
+                                   is_deployer(c) ? DEPLOY_GAP_US_MAX : CALL_GAP_US_MAX);
     world_schedule(c->asker.workload->world, us, fire_act, c, NULL, 0);
 }
 

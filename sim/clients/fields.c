@@ -98,17 +98,6 @@ static void add_look(struct field_client *c)
     add_wrapped(c, c->action == FIELD_PROLONG ? "HPEXPIRE" : "HPTTL", words);
 }
 
-static bool has_level(struct fields *f)
-{
-    const struct sim_network *n = f->workload->network;
-    bool has = true;
-    for (unsigned i = 0; !f->has_level && i < n->machine_count; i++) {
-        has = has && sim_env_has_level(n->machines[i], LEVEL_FIELD_EXPIRY);
-    }
-    f->has_level = has;
-    return has;
-}
-
 static void act_later(struct field_client *c);
 
 static void fire_act(void *owner, void *item, uint64_t tag)
@@ -120,7 +109,7 @@ static void fire_act(void *owner, void *item, uint64_t tag)
         asker_hang_up(&c->asker);
         return;
     }
-    if (!has_level(c->all)) {
+    if (!sim_cluster_has_level(c->all->workload->network, LEVEL_FIELD_EXPIRY)) {
         act_later(c);
         return;
     }
@@ -142,7 +131,7 @@ static void fire_act(void *owner, void *item, uint64_t tag)
 static void act_later(struct field_client *c)
 {
     world_schedule(c->all->workload->world,
-                   prng_between(&c->prng, 1, THINK_US_MAX),
+                   workload_rest_us(c->all->workload, &c->prng, THINK_US_MAX),
                    fire_act,
                    c,
                    NULL,

@@ -35,7 +35,6 @@ struct fields {
     struct field_client clients[FIELDS_CLIENTS];
     struct buf records; /* of struct field */
     bool is_on;
-    bool has_level;
 };
 
 void fields_init(struct fields *f, struct workload *workload, bool is_on);

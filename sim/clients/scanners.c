@@ -63,7 +63,7 @@ static void fire_act(void *owner, void *item, uint64_t tag)
 
 static void act_later(struct scanner *c)
 {
-    uint64_t us = prng_between(&c->all->prng, 1, THINK_US_MAX);
+    uint64_t us = workload_rest_us(c->asker.workload, &c->all->prng, THINK_US_MAX);
     world_schedule(c->asker.workload->world, us, fire_act, c, NULL, 0);
 }
 

@@ -77,17 +77,20 @@ const struct script_verb script_verbs[SCRIPT_VERB_COUNT] = {
     {.name = "@drop", .is_write = true, .text = drop},
 };
 
-static const char loop[] = "local replies, at = {}, 2\n"
-                           "while at <= #ARGV do\n"
-                           "  local last, verb = at + ARGV[at], verbs[ARGV[at + 1]]\n"
-                           "  local reply, ends\n"
-                           "  if verb then reply, ends = verb(unpack(ARGV, at + 2, last))\n"
-                           "  else reply = redis.pcall(unpack(ARGV, at + 1, last)) end\n"
-                           "  if ends then return reply end\n"
-                           "  replies[#replies + 1], at = reply, last + 1\n"
-                           "end\n"
-                           "if ARGV[1] == 'all' then return replies end\n"
-                           "return replies[1]\n";
+/* Only a script that has not written yet gets OOM, so one that ends there has had no effect. */
+static const char loop[] =
+    "local replies, at = {}, 2\n"
+    "while at <= #ARGV do\n"
+    "  local last, verb = at + ARGV[at], verbs[ARGV[at + 1]]\n"
+    "  local reply, ends\n"
+    "  if verb then reply, ends = verb(unpack(ARGV, at + 2, last))\n"
+    "  else reply = redis.pcall(unpack(ARGV, at + 1, last)) end\n"
+    "  ends = ends or type(reply) == 'table' and (reply.err or ''):find('^OOM')\n"
+    "  if ends then return reply end\n"
+    "  replies[#replies + 1], at = reply, last + 1\n"
+    "end\n"
+    "if ARGV[1] == 'all' then return replies end\n"
+    "return replies[1]\n";
 
 void script_text_print(unsigned verbs, struct buf *out)
 {

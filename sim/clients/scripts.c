@@ -20,12 +20,7 @@
 
 bool scripts_are_usable(struct scripts *s)
 {
-    bool has_level = s->is_on && !s->has_level;
-    for (unsigned i = 0; has_level && i < s->network->machine_count; i++) {
-        has_level = sim_env_has_level(s->network->machines[i], LEVEL_SCRIPTS);
-    }
-    s->has_level = s->has_level || has_level;
-    return s->has_level;
+    return s->is_on && sim_cluster_has_level(s->network, LEVEL_SCRIPTS);
 }
 
 /* ---- the commands of a call ------------------------------------------------------------------ */

@@ -30,8 +30,7 @@ struct script_load {
 struct scripts {
     struct sim_network *network;
     bool is_on;
-    bool are_many;  /* scripts_wrap_some takes a quarter of the commands. */
-    bool has_level; /* All nodes have had LEVEL_SCRIPTS at one moment. */
+    bool are_many; /* scripts_wrap_some takes a quarter of the commands. */
     unsigned load_next;
     struct script_load loads[SCRIPTS_LOADS_MAX]; /* the acknowledged ones, oldest first */
     unsigned load_count;

@@ -210,6 +210,7 @@ static void on_done(void *owner, enum fate fate, struct bytes replies)
             goes_on = judge_read(c, s, &replies);
         }
     }
+    tally_add(&c->all->answered, c->asker.workload->world, goes_on);
     while (goes_on && replies.size > 0) {
         struct resp_value v = asker_take(&replies);
         if (v.type == RESP_TYPE_ERROR) {

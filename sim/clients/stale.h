@@ -7,6 +7,7 @@
 #define SIM_CLIENTS_STALE_H
 
 #include "sim/checkers/staleness.h"
+#include "sim/checkers/tally.h"
 #include "sim/clients/connection.h"
 
 #define STALE_CLIENTS_MAX 8u
@@ -49,6 +50,7 @@ struct stale_clients {
     struct stale_client clients[STALE_CLIENTS_MAX];
     struct counter counters[STALE_COUNTERS];
     struct prng prng;
+    struct tally answered;
     bool is_stopped;
 };
 

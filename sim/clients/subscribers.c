@@ -11,8 +11,6 @@
 #define THINK_US_MAX (600 * MS_US)
 #define PATIENCE_US (6 * SECOND_US)
 #define BATCH_MAX 4u
-/* One in so many seeds has further subscribers. Its nodes take a few for a crowd (env_setup.c). */
-#define CROWDED_SEEDS 6u
 #define PING_US SECOND_US
 /*
  * A node may need 5 s to give up a silent link, and then waits for the publisher to come back.
@@ -270,7 +268,7 @@ static void on_connected(void *owner)
 {
     static const char *const requests[NEWS_KIND_COUNT] = {
         "SUBSCRIBE news\r\n",
-        "CONFIG SET notify-keyspace-events E$\r\nSUBSCRIBE __keyevent@0__:set\r\n",
+        "CONFIG SET notify-keyspace-events E$e\r\nSUBSCRIBE __keyevent@0__:set\r\n",
     };
     struct sim_subscriber *sub = owner;
     sub->is_connected = true;
@@ -369,7 +367,7 @@ void subscribers_deinit(struct subscribers *s)
 
 void subscribers_start(struct subscribers *s)
 {
-    bool is_crowded = world_of(s)->seed % CROWDED_SEEDS == 0;
+    bool is_crowded = s->options.is_crowded;
     for (unsigned i = 0; s->options.is_on && i < s->workload->network->machine_count; i++) {
         publish_later(&s->publishers[i]);
         world_schedule(world_of(s), 1, fire_look, &s->subscribers[i][NEWS_MESSAGE], NULL, 0);

@@ -15,6 +15,7 @@
 struct subscribers_options {
     bool is_on;
     bool has_key_events;
+    bool is_crowded;       /* Each machine has more subscribers, which share bundles. */
     uint64_t think_us_max; /* between two batches of a publisher; 0 for the default */
 };
 

@@ -12,18 +12,6 @@ const char *ban_command(unsigned ban)
     return commands[ban];
 }
 
-static bool has_level(struct acl_clients *b)
-{
-    const struct sim_network *n = b->workload->network;
-    unsigned count = 0;
-    unsigned level = b->options.has_sasl ? LEVEL_SASL : LEVEL_USERS;
-    while (count < n->machine_count && sim_env_has_level(n->machines[count], level)) {
-        count++;
-    }
-    b->has_level = b->has_level || count == n->machine_count;
-    return b->has_level;
-}
-
 /* ---- asking ---------------------------------------------------------------------------------- */
 
 /* Only a new user is given whole, so a change that gets lost shows in all later ones. */
@@ -86,7 +74,9 @@ static void fire_act(void *owner, void *item, uint64_t tag)
     if (b->is_draining || !find_user(w)) {
         return;
     }
-    if (!has_level(b)) {
+    b->has_level =
+        sim_cluster_has_level(b->workload->network, b->options.has_sasl ? LEVEL_SASL : LEVEL_USERS);
+    if (!b->has_level) {
         acl_admin_act_later(w, RETRY_US);
         return;
     }

@@ -11,7 +11,7 @@
 
 #define PURPOSE_WRITERS 906u
 #define WRITERS_CLIENT (SIM_CLIENTS_MAX - 1)
-#define GAP_US_MAX (10 * SECOND_US)
+#define GAP_US_MAX (6 * SECOND_US)
 #define LOOK_US (10 * MS_US) /* interval of polling whether everything is written */
 /* A pipeline is sized to exceed the widest window and LIMIT_OUTPUT_PAUSE_BYTES. */
 #define COMMANDS_MIN 300u

@@ -196,8 +196,8 @@ void client_act(struct workload_client *c)
     struct buf out;
     buf_init(&out, INPUT_BYTES_MAX);
     client_ask(c, &out);
-    /* A full disk must serve reads and deletions, but may refuse a script that does the same. */
-    if (!w->options.has_full_disks && scripts_are_usable(&w->scripts)) {
+    /* Reads and deletions need no room, but a script that does the same may be refused. */
+    if (!w->options.has_full_disks && !w->options.has_limit && scripts_are_usable(&w->scripts)) {
         scripts_wrap_some(&w->scripts, &c->prng, &out);
     }
     if (out.size > 0) {
@@ -259,7 +259,7 @@ void workload_init(struct workload *w,
         if (c->role == CLIENT_PIPELINER) {
             c->pipeline = mem_alloc_zero(sizeof *c->pipeline);
             bool is_first = i == 0 || w->clients[i - 1].pipeline == NULL;
-            pipeline_init(c->pipeline, i, is_first);
+            pipeline_init(c->pipeline, i, is_first && options->has_spare_databases);
         }
         c->prng = world_prng(w->world, PURPOSE_CLIENTS + (uint64_t)i);
         buf_init(&c->input, INPUT_BYTES_MAX);
@@ -276,6 +276,12 @@ void workload_deinit(struct workload *w)
     order_deinit(&w->order);
     mem_free(w->clients);
     *w = (struct workload){0};
+}
+
+uint64_t workload_rest_us(const struct workload *w, struct prng *p, uint64_t us_max)
+{
+    unsigned factor = 1 + (w->is_draining ? 0 : w->options.idleness);
+    return prng_between(p, 1, world_paced(w->world, us_max) * factor);
 }
 
 void workload_start(struct workload *w)

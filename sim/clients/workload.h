@@ -19,6 +19,8 @@ struct workload_options {
     uint64_t wall_start_ms;   /* what a correct clock shows when the run begins */
     unsigned pipeline_max;
     uint64_t think_us_max;
+    unsigned
+        idleness; /* Clients of other kinds rest so many times longer, besides their own time. */
     uint64_t timeout_us; /* a client hangs up if replies take longer */
     bool is_pinned;      /* each client reconnects to its first node */
     bool has_order;      /* adds the writer and reader of checkers/order.h */
@@ -33,6 +35,7 @@ struct workload_options {
     bool has_users;        /* any command may be refused for lack of a lease */
     bool has_scripts;      /* clients send some of their commands as scripts */
     bool has_many_scripts;
+    bool has_spare_databases; /* The first pipeliner may flush those that it names. */
 };
 
 struct workload_client; /* defined in client.h */
@@ -47,6 +50,7 @@ struct workload {
     struct workload_client *clients; /* the last one reads all keys at the end */
     unsigned client_count;
     uint64_t operations; /* commands with a known outcome */
+    uint64_t pipelined;  /* those of pipeliners among them */
     uint64_t refused;    /* commands answered "not executed" */
     uint64_t unknown;    /* commands with an unknown outcome */
     uint64_t no_space;   /* commands refused for lack of space */
@@ -68,6 +72,8 @@ struct workload {
 void workload_init(struct workload *w,
                    struct sim_network *network,
                    const struct workload_options *options);
+/* Returns how long a client rests, whose longest rest alone and on loopback is us_max. */
+uint64_t workload_rest_us(const struct workload *w, struct prng *p, uint64_t us_max);
 void workload_deinit(struct workload *w);
 void workload_start(struct workload *w);
 /* Disables client timeouts: from now on every command must be answered. */

@@ -17,10 +17,9 @@ static void aim(struct carriers *c)
     c->aim_us = c->faults->world->now_us + prng_between(&c->prng, GAP_US_MIN, GAP_US_MAX);
 }
 
-void carriers_init(struct carriers *c, struct faults *faults, unsigned goal)
+void carriers_init(struct carriers *c, struct faults *faults)
 {
     *c = (struct carriers){.faults = faults, .prng = world_prng(faults->world, PURPOSE_CARRIERS)};
-    c->goal = goal;
     aim(c);
 }
 
@@ -64,9 +63,6 @@ void carriers_turned(struct carriers *c, struct sim_env *e)
     s.is_in[CARRIER_FETCHES] = counts.fetching > 0;
     node_each_txn(e->node, note_attempt, &s);
     unsigned step = (unsigned)((c->aim + (now_us - c->aim_us) / AIM_US) % CARRIER_STEP_COUNT);
-    if (c->goal < CARRIER_STEP_COUNT && !c->has_killed[c->goal]) {
-        step = c->goal;
-    }
     if (s.is_in[step]) {
         strike(c, e, step);
         aim(c);

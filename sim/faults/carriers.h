@@ -17,13 +17,11 @@ struct carriers {
     bool has_killed[CARRIER_STEP_COUNT];
     /* private */
     struct prng prng;
-    unsigned goal;
     unsigned aim;    /* a step */
     uint64_t aim_us; /* No gateway is killed before this time. */
 };
 
-/* If `goal` is a step, the first kill waits for that one. */
-void carriers_init(struct carriers *c, struct faults *faults, unsigned goal);
+void carriers_init(struct carriers *c, struct faults *faults);
 /* May crash the machine, whose node has just ended a turn. */
 void carriers_turned(struct carriers *c, struct sim_env *e);
 

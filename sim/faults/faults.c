@@ -195,7 +195,8 @@ static void fire_wiped_start(void *owner, void *item, uint64_t tag)
 
 static void inject_wipe(struct faults *f, struct sim_env *e)
 {
-    if (f->wiped != NULL || !faults_can_spare_one(f) || !watch_is_led(f->watch)) {
+    if (f->wiped != NULL || !faults_can_spare_one(f) || !watch_is_led(f->watch) ||
+        !sim_cluster_has_level(f->network, f->options.wipe_level)) {
         return;
     }
     const struct map *map = f->watch->roster.map;
@@ -204,6 +205,7 @@ static void inject_wipe(struct faults *f, struct sim_env *e)
         return; /* A founding needs all founders, and this plan has no operator to remove one. */
     }
     f->wiped = e;
+    e->options.older_build_per_mille = 0;
     e->is_kept_down = true;
     e->options.start_crash_per_mille = 0;
     sim_env_crash(e, SIM_CRASH_KILL);

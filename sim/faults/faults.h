@@ -23,7 +23,8 @@ struct faults_options {
     unsigned end_per_mille;       /* chance of a fault when a client sees a key expire */
     unsigned deal_per_mille;      /* chance of a fault per multi-group transaction */
     unsigned cut_pause_per_mille; /* chance that a paused node also loses its peers */
-    bool is_aimed;                /* aim crashes at the log's garbage collection */
+    unsigned wipe_level; /* A wiped member keeps the level down, so wipes wait for this one. */
+    bool is_aimed;       /* aim crashes at the log's garbage collection */
 };
 
 struct faults {

@@ -71,6 +71,7 @@ static enum status sim_engine_get(struct store_engine *e, struct bytes key, stru
     struct sim_engine *s = engine_of(e);
     enum status status =
         is_elsewhere(s) ? STATUS_NOT_CACHED : inner_ops(e)->get(s->inner, key, out_value);
+    s->machine->network->rows_missed += status == STATUS_NOT_CACHED ? 1 : 0;
     if (s->machine->options.has_zookeeper && !is_outside(s)) {
         count_znode(s->machine->network, key, status);
     }

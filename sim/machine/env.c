@@ -7,11 +7,11 @@
 
 #include "base/assert.h"
 #include "base/env/shares.h"
+#include "base/level.h"
 #include "base/mem.h"
 #include "ports/front/front.h"
 #include "sim/machine/internal.h"
 #include "sim/machine/io_threads.h"
-#include "sim/machine/small.h"
 #include "sim/machine/tls.h"
 
 #define SMALL_SHARES_PART 16u
@@ -23,8 +23,9 @@
 #define PAUSE_LOOK_US (200 * MS_US)
 #define PATIENCE_US (10 * SECOND_US)
 #define LOOP_DELAY_US_MAX 50u
-/* A slowed machine has long queues, and node_check walks over them. */
-#define SLOWED_CHECKS_PER_MILLE 5
+/* node_check walks over all queues, so it runs once in so many turns, except in a replay. */
+#define CHECK_TURNS 16u
+#define SLOWED_CHECK_TURNS 200u
 
 enum prng_purpose {
     PURPOSE_DELAYS,
@@ -336,7 +337,8 @@ static void fire_wake(void *owner, void *item, uint64_t tag)
     if (e->idle_turns > IDLE_TURNS_MAX) {
         world_fail(e->world, "%s spins: %u turns in a row had no event", e->name, IDLE_TURNS_MAX);
     }
-    bool is_checked = e->cpu.slowdown == 0 || prng_chance(&e->prng, SLOWED_CHECKS_PER_MILLE);
+    unsigned usual_turns = e->world->is_trace_printed ? 1 : CHECK_TURNS;
+    bool is_checked = ++e->turns % (e->cpu.slowdown > 0 ? SLOWED_CHECK_TURNS : usual_turns) == 0;
     if (e->node != NULL && !sim_env_is_priced(e) && is_checked) {
         node_check(e->node);
     }
@@ -394,7 +396,7 @@ static bool may_level_rise(const struct sim_env *e)
     bool may_rise = true;
     for (unsigned i = 0; i < e->network->machine_count; i++) {
         const struct sim_env *other = e->network->machines[i];
-        may_rise = may_rise && (other->has_run_newest || other->is_vacant);
+        may_rise = may_rise && (other->has_run_newest || other->is_vacant || other->is_removed);
     }
     return may_rise;
 }
@@ -714,18 +716,13 @@ static void judge_start(struct sim_env *e, enum status status, const struct erro
     }
 }
 
-bool sim_env_has_level(const struct sim_env *e, unsigned level)
-{
-    return e->is_vacant || (sim_env_is_running(e) && node_level(e->node) >= level);
-}
-
 /* Simulated loads are light, so only shares far below those of any real node make them wait. */
 static void create_node(struct sim_env *e, struct node_options *options)
 {
-    uint64_t seed = e->world->seed;
-    if (sim_has_small_nodes(seed) && !e->is_older) {
-        options->config.memory_limit =
-            (seed + e->number) % 4 == 0 ? MEMORY_UNBOUNDED : MEMORY_BYTES_MIN;
+    if (e->options.small_nodes != 0 && (!e->is_older || e->options.older_level >= LEVEL_BUDGETS)) {
+        reached("sim: a node has little memory");
+        bool is_small = (e->options.small_nodes >> e->index & 1) != 0;
+        options->config.memory_limit = is_small ? MEMORY_BYTES_MIN : MEMORY_UNBOUNDED;
     }
     e->node = node_create(&e->env, options);
     e->env.memory.bytes /= SMALL_SHARES_PART;
@@ -741,7 +738,12 @@ void sim_env_boot(struct sim_env *e)
     const struct sim_env_options *o = &e->options;
     sim_env_begin(e);
     world_trace(e->world, "%s boot %" PRIu64, e->name, e->boot_count);
-    e->is_older = o->older_build_per_mille > 0 && prng_chance(&e->prng, o->older_build_per_mille);
+    bool was_older = e->is_older;
+    e->is_older = o->older_build_per_mille > 0 &&
+                  (e->boot_count == 1 || prng_chance(&e->prng, o->older_build_per_mille));
+    if (was_older && !e->is_older) {
+        reached("sim: a node is upgraded");
+    }
     e->has_run_newest = e->has_run_newest || !e->is_older;
     struct node_options options = sim_env_node_options(e);
     if (e->network->tls != NULL) {

@@ -95,6 +95,8 @@ struct sim_env_options {
     unsigned miss_per_mille; /* chance that a row is not cached */
     uint64_t secret;         /* The directory is encrypted under these bytes, unless they are 0. */
     uint64_t buffer_memory;
+    uint32_t small_nodes; /* 1 << index for each machine with little memory */
+    uint32_t active_max;
     uint64_t job_delay_us_max; /* delay before run(), and again before done() */
     uint64_t down_us_max;      /* time between a crash and the restart */
     uint64_t turn_us;          /* If not 0, turns begin only at multiples of this time. */
@@ -194,6 +196,7 @@ struct sim_env {
     unsigned idle_turns; /* turns in a row without an event, a sleep or work that takes time */
     uint64_t wake_at_us; /* UINT64_MAX if no wake-up is scheduled */
     uint64_t wake_tag;
+    uint64_t turns;
     uint64_t clock_base_us;
     uint64_t clock_from_us;
     uint64_t paused_until_us;
@@ -338,6 +341,8 @@ static inline bool sim_env_is_away(const struct sim_env *e)
 }
 /* Returns whether the node runs and has reached the level, or the machine is vacant. */
 bool sim_env_has_level(const struct sim_env *e, unsigned level);
+/* Returns whether all nodes have had the level at one moment, so that none may lack it again. */
+bool sim_cluster_has_level(struct sim_network *n, unsigned level);
 /* Counts the client connections that the node has accepted and not yet closed. */
 size_t sim_env_open_conns(const struct sim_env *e);
 

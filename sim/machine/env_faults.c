@@ -303,6 +303,7 @@ void sim_env_rebuild(struct sim_env *e)
 
 void sim_env_heal(struct sim_env *e)
 {
+    e->options.has_lag = false;
     e->options.start_crash_per_mille = 0;
     e->options.has_lag = false;
     e->deliveries_until_crash = 0;

@@ -107,8 +107,7 @@ struct node_options sim_env_node_options(struct sim_env *e)
         .levels_unknown = e->is_older ? LEVEL_NEWEST - e->options.older_level : 0,
         .step_work = o->has_small_steps ? pick_step_work(e) : o->step_work,
         .piece_keys = o->piece_keys,
-        /* In a third of the runs, the few clients are treated as a crowd (SERVER-27). */
-        .active_max = e->world->seed % 3 == 0 ? 2 : 0,
+        .active_max = o->active_max,
         .lock_seen = on_lock_seen,
         .eviction_seen = on_eviction_seen,
         .zk_applied = on_zk_applied,
@@ -131,7 +130,8 @@ void sim_env_renew(struct sim_env *e)
     sim_disk_wipe(&e->disk, e->root);
     e->is_vacant = false;
     e->is_removed = false;
-    e->has_joined = true;
+    e->has_joined = e->has_run_newest = true;
+    e->options.older_build_per_mille = 0;
     e->number = 0;
     e->options.cluster = NULL;
     e->options.groups = 0;
@@ -160,6 +160,22 @@ void sim_env_set_seeds(struct sim_env *e, enum sim_port port)
         }
     }
     e->seeds[count] = NULL;
+}
+
+bool sim_env_has_level(const struct sim_env *e, unsigned level)
+{
+    return e->is_vacant || (sim_env_is_running(e) && node_level(e->node) >= level);
+}
+
+bool sim_cluster_has_level(struct sim_network *n, unsigned level)
+{
+    for (unsigned i = 0; n->level < level && i < n->machine_count; i++) {
+        if (!n->machines[i]->has_refused && !sim_env_has_level(n->machines[i], level)) {
+            return false;
+        }
+    }
+    n->level = MAX(n->level, level);
+    return true;
 }
 
 void sim_env_add_holds(const struct sim_env *e, uint64_t sums[HOLD_COUNT])

@@ -26,6 +26,9 @@ static bool lags(const struct shard *s)
 enum status sim_lag_await_turn(struct shard *s)
 {
     uint32_t holds = lags(s) && prng_mix(env_now_us(s->env) + s->apply.steps) % TRICKLE != 0;
+    if (holds > 0) {
+        reached("sim: apply lags");
+    }
     s->holding_readers += holds;
     enum status status = real_await_turn(s);
     s->holding_readers -= holds;

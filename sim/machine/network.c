@@ -247,8 +247,7 @@ struct sim_conn *sim_connect(struct sim_network *n,
     struct sim_conn *conn = sim_conn_create(n, host, address);
     conn->end[0].events = events;
     conn->end[0].owner = owner;
-    conn->is_tls =
-        n->tls != NULL && conn->port != SIM_PORT_ZOOKEEPER && sim_tls_picks_client(n->tls);
+    conn->is_tls = n->tls != NULL && conn->port == SIM_PORT_CLIENT && sim_tls_picks_client(n->tls);
     return conn;
 }
 

@@ -63,6 +63,8 @@ struct sim_network_options {
     /* Until healing, this share of short writes waits up to 500 ms for drained(). */
     unsigned slow_write_per_mille;
     unsigned tiny_chunk_per_mille;
+    unsigned whole_per_mille;  /* Of the other writes, these arrive in one piece. */
+    bool has_tls;              /* Nodes and some clients use it. */
     uint64_t link_bytes_per_s; /* sending speed of each host; 0 means unlimited */
     /* If set, work takes time (cpu.h), and no write or read is split at random. */
     const struct sim_prices *prices;
@@ -93,6 +95,8 @@ struct sim_network {
     uint64_t answered_us;            /* when it had them ready */
     /* These count look-ups of rows of ZooKeeper's tree in the engines of all machines. */
     uint64_t znodes_missed;
+    uint64_t rows_missed;
+    unsigned level; /* See sim_cluster_has_level. */
     uint64_t znodes_from_snapshots;
     /* Up to this time, some data is on its way for longer than the usual latency. */
     uint64_t late_until_us;

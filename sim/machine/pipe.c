@@ -150,7 +150,8 @@ void sim_pipe_send(struct sim_end *from, struct bytes bytes)
     struct sim_network *n = from->conn->network;
     bool is_tiny = prng_chance(&n->prng, n->options.tiny_chunk_per_mille);
     size_t pieces = is_tiny ? TINY_CHUNKS_MAX : (size_t)prng_between(&n->prng, 1, 3);
-    if (n->options.prices != NULL) {
+    unsigned whole = is_tiny ? 0 : n->options.whole_per_mille;
+    if (n->options.prices != NULL || (whole > 0 && prng_chance(&n->prng, whole))) {
         pieces = 1;
     }
     size_t at = 0;

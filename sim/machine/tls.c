@@ -151,15 +151,14 @@ void sim_tls_equip(struct sim_tls *t, struct sim_env *e, struct node_options *op
 
 struct sim_tls *sim_tls_create(struct sim_network *n)
 {
-    uint64_t seed = n->world->seed;
-    if (seed < SIM_TLS_SEED_MIN || seed > SIM_TLS_SEED_MAX) {
+    if (!n->options.has_tls) {
         return NULL;
     }
     struct sim_tls *t = mem_alloc_zero(sizeof *t);
     t->network = n;
     t->prng = world_prng(n->world, PURPOSE_TLS);
-    t->is_switching = seed % 3 == 0;
-    t->protocols = seed % 4 == 0 ? "TLSv1.2" : "";
+    t->is_switching = prng_chance(&t->prng, 330);
+    t->protocols = prng_chance(&t->prng, 250) ? "TLSv1.2" : "";
     tls_seed_openssl(prng_next(&t->prng));
     issue(t, TLS_HOLDER_AUTHORITY, "sim", &t->authority);
     struct tls_settings settings = {0};

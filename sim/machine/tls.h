@@ -7,14 +7,10 @@
 
 #include "sim/machine/conn.h"
 
-/* With these seeds, and any plan, nodes and some clients use TLS. */
-#define SIM_TLS_SEED_MIN 2000000u
-#define SIM_TLS_SEED_MAX 2999999u
-
 /* Every node listens here. A client with TLS gets there by the address of the plain port. */
 #define SIM_TLS_ADDRESS "any:7380"
 
-/* Returns NULL unless the network's seed is one for TLS. */
+/* Returns NULL unless the network's options ask for TLS. */
 struct sim_tls *sim_tls_create(struct sim_network *n);
 /* Accepts NULL. */
 void sim_tls_destroy(struct sim_tls *t);

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "base/crc.h"
 #include "base/mem.h"
 
 #define HEAP_CAPACITY_FIRST 256u
@@ -48,6 +49,11 @@ struct prng world_prng(const struct world *w, uint64_t purpose)
     struct prng p;
     prng_init(&p, prng_mix(w->seed) ^ prng_mix(~purpose));
     return p;
+}
+
+struct prng seed_stream(uint64_t seed, const char *purpose)
+{
+    return world_prng(&(struct world){.seed = seed}, crc32c(0, purpose, strlen(purpose)));
 }
 
 /* ---- events ---------------------------------------------------------------------------------- */

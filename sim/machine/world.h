@@ -106,6 +106,8 @@ void world_deinit(struct world *w);
 
 /* Returns an independent random stream that depends only on the seed and the purpose. */
 struct prng world_prng(const struct world *w, uint64_t purpose);
+/* Does the same for a purpose with a name. */
+struct prng seed_stream(uint64_t seed, const char *purpose);
 
 /* A deadline for something that takes a known number of round trips is extended by this. */
 static inline uint64_t world_trips_us(const struct world *w, unsigned trips)

@@ -111,9 +111,9 @@ struct story {
     uint64_t busy_us[PARTS];
 };
 
-static const struct backlog_kind *kind_of(uint64_t seed)
+static const struct backlog_kind *kind_of(uint64_t story)
 {
-    return &backlog_kinds[seed % BACKLOG_KINDS];
+    return &backlog_kinds[story % BACKLOG_KINDS];
 }
 
 static uint32_t slowdown_of(const struct backlog_kind *kind)
@@ -121,16 +121,16 @@ static uint32_t slowdown_of(const struct backlog_kind *kind)
     return kind->bottleneck == BOTTLENECK_CPU ? SLOWDOWN : 1;
 }
 
-void plan_pick_backlog(struct plan *plan, uint64_t seed, struct prng *p)
+void plan_pick_backlog(struct plan *plan, struct prng *p)
 {
     static const char *const zones[NODES] = {"a", "b", "c", "d"};
-    const struct backlog_kind *kind = kind_of(seed);
+    const struct backlog_kind *kind = kind_of(plan->story);
     struct sim_env_options *o = &plan->env;
-    plan_pick_members(plan, p);
+    plan_pick_restarts(plan, p);
     plan->nodes = NODES;
     plan_set_founders(plan, NODES);
     memcpy(plan->zones, zones, sizeof zones);
-    o->groups = plan->deals.groups = prng_chance(p, 500) || kind->needs_groups ? 2 : 1;
+    o->groups = prng_chance(p, 500) || kind->needs_groups ? 2 : 1;
     plan->deals.may_split = kind->extra == BACKLOG_SPLIT;
     plan->deals.think_us_max = plan->workload.think_us_max = 2 * SECOND_US;
     plan->workload.has_order = plan->workload.has_scripts = false;
@@ -138,7 +138,6 @@ void plan_pick_backlog(struct plan *plan, uint64_t seed, struct prng *p)
     plan->lock_clients.is_on = true;
     o->has_zookeeper = true;
     o->step_work = WORK_STEP / slowdown_of(kind);
-    o->miss_per_mille = 0;
     o->deliveries_max = 1024;
     o->spread_after_ms = 0;
     o->snapshot_rate = 64 * MIB;
@@ -634,8 +633,8 @@ void run_backlog(struct run *r)
     struct story s = {
         .run = r,
         .world = &r->world,
-        .kind = *kind_of(r->world.seed),
-        .fault = (enum fault)(r->world.seed / BACKLOG_KINDS % FAULT_COUNT),
+        .kind = *kind_of(r->plan.story),
+        .fault = (enum fault)(r->plan.story / BACKLOG_KINDS % FAULT_COUNT),
     };
     asker_init(&s.admin, &r->workload, PURPOSE_OPERATOR, on_admin_done, &s);
     tool_init(&s.tool, "operator", &r->faults, &r->admin);

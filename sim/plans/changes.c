@@ -1,6 +1,4 @@
-/* This file makes the plan `changes`, and tells its last story, in which all directories go back.
- */
-#include "cluster/identity/bootstrap.h"
+/* This is the last story of the row `changes`, in which all directories go back. */
 #include "sim/clients/values.h"
 #include "sim/machine/disk_image.h"
 #include "sim/run_internal.h"
@@ -8,72 +6,6 @@
 #define TICK_US (10 * MS_US)
 #define PATIENCE_US (40 * SECOND_US)
 #define WRITES_MAX 3u
-#define HISTORY_MS 3600000u
-#define TRIMMED_MS 2000u
-
-static void pick_nodes(struct plan *plan, struct prng *p)
-{
-    struct sim_env_options *o = &plan->env;
-    plan_pick_cheap_nodes(plan, p);
-    o->groups = prng_chance(p, 40) ? BOOTSTRAP_GROUPS : (uint32_t)prng_between(p, 1, 3);
-    o->trailing_bytes = prng_between(p, 1, 8) * KIB;
-    o->payload_bytes = prng_chance(p, 400) ? 1 : 0; /* A short absence then needs a snapshot. */
-}
-
-static void pick_history(struct plan *plan, struct prng *p)
-{
-    struct feed_clients_options *o = &plan->feed;
-    *o = (struct feed_clients_options){
-        .is_on = true,
-        .has_trims = prng_chance(p, 400),
-        .history_ms = HISTORY_MS,
-        .history_bytes = HISTORY_BYTES_DEFAULT,
-    };
-    if (!o->has_trims) {
-        return;
-    }
-    if (prng_chance(p, 300)) {
-        plan->faults.weight[SIM_FAULT_FILL] = 20;
-        plan->workload.has_full_disks = true;
-    } else if (prng_chance(p, 500)) {
-        o->history_bytes = prng_between(p, 2, 12) * KIB;
-    } else {
-        o->history_ms = TRIMMED_MS;
-    }
-}
-
-void plan_pick_changes(struct plan *plan, struct prng *p)
-{
-    struct workload_options *w = &plan->workload;
-    if (prng_chance(p, 250)) {
-        plan_pick_members_with_faults(plan, p);
-    }
-    pick_nodes(plan, p);
-    w->clients = 1;
-    w->pipeline_max = 4;
-    w->pipeliners = 0;
-    w->think_us_max = SECOND_US / 2;
-    w->has_order = w->has_tight_memory = w->has_full_disks = false;
-    w->has_scripts = prng_chance(p, 300);
-    plan->has_objects = plan->has_sets = prng_chance(p, 200);
-    plan->has_large = plan->has_writers = plan->waiters.is_on = false;
-    plan->deals = (struct deals_options){
-        .clients = 1,
-        .lists = 4,
-        .accounts = 3,
-        .groups = plan->env.groups,
-        .think_us_max = 400 * MS_US,
-    };
-    pick_history(plan, p);
-    if (!plan->has_objects && prng_chance(p, 300)) {
-        plan_give_cache(plan);
-    } else if (prng_chance(p, 200)) {
-        plan_give_znodes(plan, p);
-    }
-    plan->deals.has_listings = w->has_scripts;
-}
-
-/* ---- directories that go back ---------------------------------------------------------------- */
 
 struct story {
     struct run *run;
@@ -160,7 +92,7 @@ void run_changes_go_back(struct run *r)
     } else if (!r->plan.feed.has_trims && (is_gone(&s, &kept) || is_gone(&s, &fresh))) {
         world_fail(&r->world, "a position is gone although its past is kept");
     }
-    r->contains[RUN_FEED_WENT_BACK] = true;
+    reached("sim: the directories of a feed go back");
     for (unsigned i = 0; i < r->plan.nodes; i++) {
         sim_image_deinit(&images[i]);
     }

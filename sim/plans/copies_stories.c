@@ -504,8 +504,6 @@ void run_copies(struct run *r)
         if (is_running(&s)) {
             if (is_older) {
                 repeat_start_number(&s);
-            } else if (i == STORIES - 1 && run_lacks_goal(r)) {
-                clone_one(&s);
             } else {
                 tell_story(&s);
             }

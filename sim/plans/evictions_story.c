@@ -339,19 +339,22 @@ static void fill_disks(struct story *s)
 
 void run_evictions(struct run *r)
 {
+    bool is_told = r->plan.cache.has_story;
     struct story s = {.run = r, .evictions = &r->cache.evictions, .limit.policy = "no policy"};
     s.tag = prng_chance(&r->prng, 300) ? "{one}" : "";
     asker_init(&s.asker, &r->workload, PURPOSE_STORY, on_replies, &s);
     buf_init(&s.replies, SIZE_MAX / 2);
     buf_append(&s.replies, "", 1);
-    r->network.lock_seen = NULL; /* The ledger knows only the lock clients' locks. */
-    cache_listener_check(&r->cache.listener);
-    check_recovery(&s);
-    evictions_end_doubts(s.evictions);
-    s.evictions->may_lack_space = false;
-    if (r->plan.kind == PLAN_DELTAS) { /* It needs only the limit lifted. */
+    if (!is_told) {
         configure(&s, 0, "noeviction");
+        run_for(r, world_paced(&r->world, QUIET_US));
+        cache_listener_check(&r->cache.listener);
     } else {
+        r->network.lock_seen = NULL; /* The ledger knows only the lock clients' locks. */
+        cache_listener_check(&r->cache.listener);
+        check_recovery(&s);
+        evictions_end_doubts(s.evictions);
+        s.evictions->may_lack_space = false;
         stay_below(&s);
         flood(&s);
         read_quietly(&s);
@@ -359,7 +362,7 @@ void run_evictions(struct run *r)
         evict_all(&s);
     }
     cache_listener_stop(&r->cache.listener);
-    if (r->plan.workload.has_full_disks && is_running(&s)) {
+    if (is_told && r->plan.workload.has_full_disks && is_running(&s)) {
         fill_disks(&s);
     }
     world_cancel(&r->world, &s.asker);

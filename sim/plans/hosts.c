@@ -1,21 +1,10 @@
-/* This file says where the nodes of the plans `hosts` and `five` are, and varies others. */
+/* This file says where the nodes of the plans `hosts` and `five` are. */
 #include "sim/plans/plan.h"
 
-/* So many seeds from each of the next two on give other plans five copies, or shared hosts. */
-#define VARIANT_SEEDS 1000000u
-#define FIVE_SEED_MIN 3000000u
-#define HOSTS_SEED_MIN 4000000u
 /* A survivor whose clock is further off would be one failure too many at a restart (CLOCK-2). */
 #define CLOCK_OFFSET_MS_MAX 250u
 #define MANY_GROUPS 16u
 #define MANY_GROUPS_PER_MILLE 20
-
-/* A text has one character for each machine. Those after the founders are vacant at first. */
-struct shape {
-    unsigned founders;
-    const char *hosts; /* 0: a host of its own */
-    const char *zones;
-};
 
 static const struct shape of_hosts[] = {
     {3, "12312", NULL},
@@ -43,7 +32,7 @@ static const struct shape of_five[] = {
     {5, "123456", "aabbcc"},
 };
 
-static void take_shape(struct plan *plan, const struct shape *shape)
+void plan_take_shape(struct plan *plan, const struct shape *shape)
 {
     static const char *const zones[] = {"a", "b", "c"};
     int64_t skew_ppm[SIM_NODES_MAX];
@@ -61,61 +50,23 @@ void plan_pick_hosts(struct plan *plan, struct prng *p)
 {
     struct sim_env_options *o = &plan->env;
     bool is_five = plan->kind == PLAN_FIVE;
-    take_shape(plan,
-               is_five ? &of_five[prng_below(p, COUNT_OF(of_five))]
-                       : &of_hosts[prng_below(p, COUNT_OF(of_hosts))]);
+    plan_prepare_story(plan, p);
+    /* These are soon over, so they do not excuse a group that stands still in the next outage. */
+    PLAN_FAULTS(plan, p, ALWAYS(KILL, 3), ALWAYS(POWER_LOSS, 3), OFTEN(KILL_ALL, 1));
+    PLAN_FAULTS(plan, p, OFTEN(CLOCK_JUMP, 3), OFTEN(LATE, 3), OFTEN(BREAK, 2));
+    plan_take_shape(plan,
+                    is_five ? &of_five[prng_below(p, COUNT_OF(of_five))]
+                            : &of_hosts[prng_below(p, COUNT_OF(of_hosts))]);
     o->copies = is_five && prng_chance(p, 600) ? MAP_COPIES_MAX : 0;
     o->groups =
         prng_chance(p, MANY_GROUPS_PER_MILLE) ? MANY_GROUPS : (uint32_t)prng_between(p, 1, 3);
     o->start_crash_per_mille = 0;
     o->deliveries_max += 16;
-    plan->deals.groups = o->groups;
-    plan->has_objects = plan->deals.has_real_lists = plan->waiters.is_on = false;
-    plan->workload.pipeliners = 0;
     plan->workload.has_full_disks = true;
-    plan->network.short_write_per_mille /= 8;
     plan->network.slow_write_per_mille = 0;
-    plan->network.tiny_chunk_per_mille = 0;
     plan->is_hard_start = true;
-    plan->faults_us = 0;
     plan->faults.clock_offset_ms_max = CLOCK_OFFSET_MS_MAX;
     plan->faults.gap_us_max = prng_between(p, 500, 3000) * MS_US;
     plan->admin.gap_us_max = prng_between(p, 1000, 4000) * MS_US;
     plan->admin.nodes_min = is_five ? MAP_COPIES_MAX : MAP_COPIES_DEFAULT;
-}
-
-static bool has_variants(const struct plan *plan)
-{
-    switch ((unsigned)plan->kind) {
-    case PLAN_WAITERS:
-    case PLAN_LOCKS:
-    case PLAN_COMBINED:
-    case PLAN_SPANS:
-    case PLAN_STALE:
-    case PLAN_BACKUPS:
-    case PLAN_DELTAS:
-    case PLAN_EVICTIONS:
-    case PLAN_ZNODES:
-    case PLAN_MEMBERS:
-        return true;
-    default:
-        return !plan_is_short(plan) && plan->nodes > 1;
-    }
-}
-
-void plan_add_variant(struct plan *plan, uint64_t seed)
-{
-    uint64_t first = seed - seed % VARIANT_SEEDS;
-    if (first == FIVE_SEED_MIN && has_variants(plan)) {
-        plan->env.copies = MAP_COPIES_MAX;
-        plan->nodes = plan->admin.is_on ? PLAN_NODES_MAX : MAP_COPIES_MAX;
-        plan_set_founders(plan, MAP_COPIES_MAX);
-    } else if (first == HOSTS_SEED_MIN && plan->kind == PLAN_MEMBERS && !plan->admin.is_gentle) {
-        take_shape(plan, &(struct shape){MAX(plan->founders, 3), "123123", NULL});
-    } else if (first == HOSTS_SEED_MIN && plan->kind == PLAN_CLOCKS) {
-        take_shape(plan, &(struct shape){5, "12311", NULL});
-        plan->faults.clocks = CLOCKS_MINORITY;
-    } else if (plan_is_for_cluster_mode(seed)) {
-        plan->env.has_cluster_port = plan->kind == PLAN_MEMBERS || plan->kind == PLAN_SPREAD;
-    }
 }

@@ -32,10 +32,12 @@ struct story {
     bool has_operator;
 };
 
-static void note(const struct story *s, enum run_content content, bool is_true)
-{
-    s->run->contains[content] |= is_true;
-}
+#define reached_if(condition, text)                                                                \
+    do {                                                                                           \
+        if (condition) {                                                                           \
+            reached(text);                                                                         \
+        }                                                                                          \
+    } while (0)
 
 static uint64_t time_in(const struct story *s, uint64_t us)
 {
@@ -218,17 +220,16 @@ static void survive(struct story *s, unsigned machines, enum outage_kind kind_en
 {
     struct run *r = s->run;
     uint64_t out_us = time_in(s, SECOND_US) + r->plan.env.down_out_ms * MS_US;
-    note(s, RUN_OUTAGE_IN_MOVE, !moves_are_done(r->watch.roster.map));
-    note(s, RUN_OUTAGE_IN_SPLIT, map_planned(r->watch.roster.map) != NULL);
+    reached_if(!moves_are_done(r->watch.roster.map), "outage: amid a move");
+    reached_if(map_planned(r->watch.roster.map) != NULL, "outage: amid a split");
     begin(s, machines, kind_end);
-    note(s, RUN_OUTAGE_KINDS + s->outage.kind, true);
     if (s->outage.kind == OUTAGE_FULL) {
         pass_until(s, r->world.now_us + FILLING_US);
     }
     expect_writes(s);
     if (prng_chance(&r->prng, 300)) {
         pass_until(s, out_us);
-        note(s, RUN_OUTAGE_DOWN_OUT, is_anybody_out(r->watch.roster.map));
+        reached_if(is_anybody_out(r->watch.roster.map), "outage: until a node is out");
         expect_writes(s);
     }
     end(s);
@@ -239,11 +240,12 @@ static void fail_domain(struct story *s, unsigned victim)
     struct run *r = s->run;
     unsigned host = machines_with(r, victim, FAILURE_HOST);
     bool has_zones = s->has_operator && !r->majorities.are_few[FAILURE_ZONE];
-    bool is_zone = has_zones && (prng_chance(&r->prng, 700) || r->goal == RUN_OUTAGE_OF_ZONE);
+    bool is_zone = has_zones && prng_chance(&r->prng, 700);
     unsigned machines = is_zone ? machines_with(r, victim, FAILURE_ZONE) : host;
     for (unsigned i = 0; i < r->plan.nodes; i++) {
         if (i != victim && (machines >> i & 1) != 0 && r->nodes[i].is_up) {
-            note(s, (host >> i & 1) != 0 ? RUN_OUTAGE_OF_HOST : RUN_OUTAGE_OF_ZONE, true);
+            reached_if((host >> i & 1) != 0, "outage: of siblings");
+            reached_if((host >> i & 1) == 0, "outage: of a zone");
         }
     }
     survive(s, machines, OUTAGE_KIND_COUNT);
@@ -261,12 +263,10 @@ static void fail_pair(struct story *s, unsigned victim)
     enum outage_kind kind_end = hosts == pair ? OUTAGE_KIND_COUNT : OUTAGE_POWER;
     bool is_rising = r->admin.orders.copies == MAP_COPIES_MAX;
     if (r->majorities.has_five_copies && is_rising) {
-        note(s, RUN_OUTAGE_OF_PAIR, true);
+        reached("outage: of two among five copies");
         survive(s, pair, kind_end);
     } else {
-        note(s,
-             is_rising ? RUN_OUTAGE_TO_FIVE : RUN_OUTAGE_TO_THREE,
-             !moves_are_done(r->watch.roster.map));
+        reached_if(!moves_are_done(r->watch.roster.map), "outage: amid a change of copies");
         interrupt(s, pair, kind_end);
     }
 }
@@ -284,7 +284,7 @@ static unsigned aim(struct story *s)
         (void)world_step(&r->world, until_us);
     }
     run_for(r, prng_below(&r->prng, 4 * r->plan.network.latency_us_max + r->world.round_trip_us));
-    note(s, RUN_OUTAGE_IN_CHANGE, r->majorities.changes >= changes);
+    reached_if(r->majorities.changes >= changes, "outage: just after a vote has moved");
     bool is_at_mover = prng_chance(&r->prng, 500) && !r->nodes[r->majorities.last_mover].is_vacant;
     return is_at_mover ? r->majorities.last_mover : run_pick_node(r);
 }
@@ -294,7 +294,7 @@ static unsigned await_moment(struct story *s)
 {
     struct run *r = s->run;
     if (r->world.is_failed || prng_chance(&r->prng, 250)) {
-        note(s, RUN_OUTAGE_AT_ONCE, r->world.now_us == s->returned_us);
+        reached_if(r->world.now_us == s->returned_us, "outage: as the last one ends");
         return run_pick_node(r);
     }
     r->faults.is_suspended = false;
@@ -317,7 +317,7 @@ static void found(struct story *s)
     majorities_serve(&r->majorities);
     watch_look(&r->watch);
     if (!r->world.is_failed && prng_chance(&r->prng, 300)) {
-        note(s, RUN_OUTAGE_IN_FOUNDING, true);
+        reached("outage: amid the founding");
         fail_domain(s, run_pick_node(r));
     }
 }
@@ -339,40 +339,6 @@ static void strike_at_five(struct story *s)
     (r->plan.hosts[0] == 0 || prng_chance(&r->prng, 600) ? fail_pair : fail_domain)(s, victim);
 }
 
-/* Returns a machine with a running sibling, if there is one. */
-static unsigned pick_sibling(struct run *r)
-{
-    for (unsigned i = 0; i < r->plan.nodes; i++) {
-        for (unsigned j = 0; j < i; j++) {
-            if (r->nodes[i].is_up && r->nodes[j].is_up &&
-                (machines_with(r, i, FAILURE_HOST) >> j & 1) != 0) {
-                return i;
-            }
-        }
-    }
-    return run_pick_node(r);
-}
-
-/* One more outage brings the run's goal about. */
-static void strike_for_goal(struct story *s)
-{
-    struct run *r = s->run;
-    if (r->plan.kind == PLAN_HOSTS) {
-        fail_domain(s, pick_sibling(r));
-        return;
-    }
-    r->admin.orders.copies = MAP_COPIES_MAX;
-    come_to_rest(s);
-    if (r->goal == RUN_OUTAGE_TO_THREE) {
-        uint64_t until_us = time_in(s, REST_PATIENCE_US);
-        r->admin.orders.copies = MAP_COPIES_DEFAULT;
-        while (is_before(s, until_us) && map_copies(r->watch.roster.map) == MAP_COPIES_MAX) {
-            run_for(r, MS_US);
-        }
-    }
-    fail_pair(s, run_pick_node(r));
-}
-
 void run_hosts(struct run *r)
 {
     struct story s = {.run = r};
@@ -390,10 +356,6 @@ void run_hosts(struct run *r)
         }
     }
     come_to_rest(&s);
-    if (run_lacks_goal(r)) {
-        strike_for_goal(&s);
-        come_to_rest(&s);
-    }
     world_cancel(&r->world, &s.asker);
     asker_deinit(&s.asker);
 }

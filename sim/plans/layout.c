@@ -1,15 +1,11 @@
 #include "sim/plans/layout.h"
 
 #include "base/assert.h"
-#include "base/crc.h"
 #include "sim/plans/plan.h"
 
-#define PURPOSE_LAYOUT 0x6c61796f757400u
-#define PURPOSE_ROUTES (PURPOSE_LAYOUT - 1)
-#define LOOPBACK_PER_MILLE 500
 #define REROUTE_PER_MILLE 400 /* share of the distant runs with random faults */
 #define REROUTE_PART 5u       /* of the weight of all other faults */
-#define FAULTS_US_MAX (70 * SECOND_US)
+#define FAULTS_US_MAX (24 * SECOND_US)
 /* A share of the limit may be in flight. Here that is one key, so each takes a round trip. */
 #define CACHE_REQUEST_MS 10000u
 #define OLDER_ROUND_TRIP_US_MAX (200 * MS_US)
@@ -22,8 +18,7 @@
 
 const char *layout_name(enum layout_kind kind)
 {
-    static const char *const names[] =
-        {"loopback", "zones", "regions", "far", "uneven", "distant", "any"};
+    static const char *const names[] = {"loopback", "zones", "regions", "far", "uneven", "distant"};
     ensure(kind < COUNT_OF(names));
     return names[kind];
 }
@@ -41,21 +36,6 @@ static bool needs_one_region(const struct plan *plan)
     default:
         return false;
     }
-}
-
-static enum layout_kind pick_kind(const struct plan *plan, struct prng *p, enum layout_kind wanted)
-{
-    bool is_loopback = prng_chance(p, LOOPBACK_PER_MILLE);
-    enum layout_kind distant = (enum layout_kind)prng_between(p, LAYOUT_ZONES, LAYOUT_UNEVEN);
-    bool has_own_routes = plan->kind == PLAN_ZONES || plan->kind == PLAN_SWITCHOVER;
-    if (plan->nodes == 1 || has_own_routes || wanted == LAYOUT_LOOPBACK ||
-        (wanted == LAYOUT_ANY && is_loopback)) {
-        return LAYOUT_LOOPBACK;
-    }
-    if (needs_one_region(plan)) {
-        return LAYOUT_ZONES;
-    }
-    return wanted < LAYOUT_DISTANT ? wanted : distant;
 }
 
 /* The usual distances are the most frequent, and the limit itself is not rare. */
@@ -102,7 +82,6 @@ static void slow_down(struct plan *plan, const struct world *w)
         &plan->env.request_timeout_ms,
         &plan->env.down_ms,
         &plan->env.down_out_ms,
-        &plan->dying_clients.request_timeout_ms,
     };
     for (size_t i = 0; i < COUNT_OF(times_us); i++) {
         *times_us[i] = world_paced(w, *times_us[i]);
@@ -110,7 +89,7 @@ static void slow_down(struct plan *plan, const struct world *w)
     for (size_t i = 0; i < COUNT_OF(times_ms); i++) {
         *times_ms[i] = (uint32_t)world_paced(w, *times_ms[i]);
     }
-    /* The long plans have time to spare, and are extended if they fall short of their minimums. */
+    /* A run that falls short of its minimums is extended. */
     plan->faults_us = MAX(plan->faults_us, MIN(world_paced(w, plan->faults_us), FAULTS_US_MAX));
     plan->znodes.timeout_s = (unsigned)MIN(world_paced(w, plan->znodes.timeout_s), SESSION_S_MAX);
 }
@@ -127,14 +106,12 @@ static void add_reroutes(struct faults_options *o, uint64_t bytes_per_s)
 
 void layout_pick(struct plan *plan, struct world *world, enum layout_kind wanted)
 {
-    /* The tests run the first seeds of each plan, which should not all have the same layouts. */
-    struct bytes name = bytes_of_text(plan_name(plan->kind));
-    struct prng p = world_prng(world, PURPOSE_LAYOUT + crc32c(0, name.data, name.size));
+    struct prng p = seed_stream(world->seed, "layout");
     struct layout *l = &plan->layout;
-    l->kind = pick_kind(plan, &p, wanted);
     if (l->kind == LAYOUT_LOOPBACK) {
         return;
     }
+    l->kind = needs_one_region(plan) ? LAYOUT_ZONES : wanted < LAYOUT_DISTANT ? wanted : l->kind;
     l->round_trip_us =
         l->kind == LAYOUT_ZONES ? prng_between(&p, MS_US, ZONES_US_MAX) : pick_round_trip_us(&p);
     /* The heavy check gives the links a rate of its own. */
@@ -165,7 +142,7 @@ void layout_apply(const struct plan *plan, struct sim_network *n)
     if (l->kind == LAYOUT_LOOPBACK) {
         return;
     }
-    struct prng p = world_prng(n->world, PURPOSE_ROUTES);
+    struct prng p = seed_stream(n->world->seed, "routes");
     unsigned far = place_of(plan, (unsigned)prng_below(&p, plan->nodes));
     world_trace(n->world, "layout %s", layout_name(l->kind));
     for (unsigned a = 0; a < plan->nodes; a++) {

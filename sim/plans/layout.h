@@ -13,7 +13,6 @@ enum layout_kind {
     LAYOUT_FAR,     /* One machine is far from all others. */
     LAYOUT_UNEVEN,  /* Each direction of each link has a distance and a rate of its own. */
     LAYOUT_DISTANT, /* stands for one of the four above */
-    LAYOUT_ANY,     /* stands for any */
 };
 
 struct layout {

@@ -309,5 +309,5 @@ void run_leases(struct run *r)
         tell_dead_holders,
         tell_return,
     };
-    stories[r->world.seed % COUNT_OF(stories)](&(struct stage){.run = r});
+    stories[r->plan.story % COUNT_OF(stories)](&(struct stage){.run = r});
 }

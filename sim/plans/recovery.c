@@ -28,16 +28,13 @@ void plan_pick_recovery(struct plan *plan, struct prng *p)
         plan->zones[i] = zones[i % COUNT_OF(zones)];
     }
     memset(plan->skew_ppm, 0, sizeof plan->skew_ppm);
-    plan->network.tiny_chunk_per_mille /= 8;
     plan->network.slow_write_per_mille = 0;
-    plan->workload.has_tight_memory = false;
     o->groups = prng_chance(p, 250) ? 1 : (uint32_t)prng_between(p, 2, 6);
     o->may_grow = true;
     o->older_level = LEVEL_NEWEST;
     o->election_timeout_ms = 600;
     o->request_timeout_ms = 3000;
     o->down_ms = 5000;
-    o->buffer_memory = 0;
     o->disk_bytes = (uint64_t)256 * MIB;
     o->store_write_back_rows += 16;
 }
@@ -222,8 +219,7 @@ static void strike(struct loss *v)
 {
     struct prng *p = &v->r->prng;
     pick_lost(v);
-    bool loses_split =
-        v->has_splits && !v->has_users && (prng_chance(p, 600) || run_lacks_goal(v->r));
+    bool loses_split = v->has_splits && !v->has_users && prng_chance(p, 700);
     v->is_current = !loses_split && prng_chance(p, 400);
     if (loses_split) {
         split_behind_logs(v);
@@ -496,8 +492,8 @@ void run_recovery(struct run *r)
 {
     struct loss *v = mem_alloc_zero(sizeof *v);
     v->r = r;
-    v->has_splits = prng_chance(&r->prng, 400) || r->goal == RUN_RECOVERY_SPLIT;
-    v->has_users = prng_chance(&r->prng, 300) && r->goal != RUN_RECOVERY_SPLIT;
+    v->has_splits = prng_chance(&r->prng, 500);
+    v->has_users = prng_chance(&r->prng, 300);
     v->are_alive = prng_chance(&r->prng, 300);
     v->only_loads = prng_chance(&r->prng, 150);
     loss_clients_init(v);

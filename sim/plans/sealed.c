@@ -38,13 +38,10 @@ void plan_pick_sealed(struct plan *plan, struct prng *p)
     struct sim_env_options *o = &plan->env;
     plan_set_founders(plan, NODES);
     plan->nodes = NODES;
-    plan->network.tiny_chunk_per_mille = 0;
     plan->network.slow_write_per_mille = 0;
-    plan->workload.has_tight_memory = false;
     o->groups = prng_chance(p, 750) ? 1 : 2;
     o->older_level = LEVEL_NEWEST;
     o->request_timeout_ms = 0;
-    o->buffer_memory = 0;
     o->store_write_back_rows += 16;
     o->log_segment_bytes = prng_between(p, 8, 16) * KIB;
     o->log_segments = 2;

@@ -179,6 +179,7 @@ static void bear_skew(struct run *r)
 
 void run_spread(struct run *r)
 {
+    steps_start(&r->steps);
     if (r->plan.has_faults) {
         faults_start(&r->faults);
     }

@@ -1,4 +1,4 @@
-/* These are the stories of the plan `subscribers`. */
+/* These are the stories of the plans `spared` and `apart`. */
 #include "base/level.h"
 #include "sim/run_internal.h"
 
@@ -151,7 +151,7 @@ static void tell_lasting_cut(struct run *r)
 
 void run_subscribers(struct run *r)
 {
-    if (r->plan.story == STORY_SPARED) {
+    if (r->plan.kind == PLAN_SPARED) {
         tell_spared(r);
     } else {
         tell_lasting_cut(r);

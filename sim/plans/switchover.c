@@ -10,18 +10,25 @@
 void plan_pick_switchover(struct plan *plan, struct prng *p)
 {
     static const uint32_t groups[] = {1, 1, 1, 1, 2, 2, 3, BOOTSTRAP_GROUPS};
-    plan_pick_cheap_nodes(plan, p);
+    plan_pick_swarm(plan, p);
+    row_network(plan, p);
+    PLAN_FAULTS(plan,
+                p,
+                ALWAYS(KILL_LEADER, 3),
+                OFTEN(PAUSE, 2),
+                OFTEN(KILL_ALL, 1),
+                OFTEN(INSTALL, 2));
+    plan->env.election_timeout_ms = (uint32_t)prng_between(p, 500, 1000);
+    plan->env.piece_keys = prng_chance(p, 400) ? (uint32_t)prng_between(p, 1, 4) : 0;
+    plan->env.snapshot_rate += MIB;
     plan->nodes = prng_chance(p, 500) ? 1 : 3;
     plan_set_founders(plan, plan->nodes);
-    plan->workload.has_tight_memory = plan->workload.has_full_disks = false;
-    plan->network.tiny_chunk_per_mille = 0;
     plan->env.groups = groups[prng_below(p, COUNT_OF(groups))];
     plan->env.request_timeout_ms = 0;
     plan->env.store_write_back_rows *= 4;
     plan->env.store_write_back_bytes += 64 * KIB;
-    /* The tools bring faults at the moments that matter. A lock delay needs steady clocks. */
-    plan->faults.gap_us_max *= 8;
-    plan->faults.weight[SIM_FAULT_CLOCK_JUMP] = 0;
+    /* The tools bring faults at the moments that matter. */
+    plan->faults.gap_us_max *= 12;
     if (plan->nodes == 1) {
         plan_keep_faults_of_machine(plan);
     } else if (prng_chance(p, 400)) {

@@ -17,7 +17,6 @@
 #define FOUNDERS 3u
 #define ROUNDS 2u
 #define WRITES_MIN 10u
-#define GOAL_ROUNDS_MAX 4u
 #define TICK_US (100 * MS_US)
 #define ANSWER_US (2 * SECOND_US)
 /* This is well beyond the 8 s for which new founders wait. */
@@ -25,8 +24,6 @@
 /* A call that is under way may take 5 s to fail, and the next one follows within 3 s. */
 #define GIVE_WAY_US (10 * SECOND_US)
 #define SETTLE_US (90 * SECOND_US)
-/* From this seed on, founders that have all lost their volumes start with clocks so far behind. */
-#define BACKDATED_SEED_MIN 2001u
 #define BACKDATED_MS INT64_C(86400000)
 
 /* A set of machines has the bit 1 << index for each. */
@@ -57,9 +54,7 @@ void plan_pick_volumes(struct plan *plan, struct prng *p)
     if (plan->nodes == COUNT_OF(zones) && prng_chance(p, 700)) {
         memcpy(plan->zones, zones, sizeof zones);
     }
-    plan->network.tiny_chunk_per_mille /= 8;
     plan->network.slow_write_per_mille = 0;
-    plan->workload.has_tight_memory = false;
     o->is_auto_join = true;
     o->awaits_init = prng_chance(p, 500);
     o->groups = prng_chance(p, 400) ? 1 : (uint32_t)prng_between(p, 2, 5);
@@ -67,7 +62,6 @@ void plan_pick_volumes(struct plan *plan, struct prng *p)
     o->election_timeout_ms = 1000;
     o->request_timeout_ms = 0;
     o->down_ms = (uint32_t)prng_between(p, 1000, 5000);
-    o->buffer_memory = 0;
     o->store_write_back_rows += 16;
 }
 
@@ -375,7 +369,7 @@ static void strike(struct volumes *v, uint32_t struck)
     each_machine(e, v, struck) {
         take_volume(v, e);
     }
-    uint32_t backdated = struck == ALL_FOUNDERS && r->world.seed >= BACKDATED_SEED_MIN ? struck : 0;
+    uint32_t backdated = struck == ALL_FOUNDERS && prng_chance(&r->prng, 400) ? struck : 0;
     move_clocks(v, backdated, -BACKDATED_MS);
     hinder(v, struck);
     uint64_t away_us = prng_between(&r->prng, TROUBLE_US / 4, TROUBLE_US);
@@ -426,13 +420,6 @@ void run_volumes(struct run *r)
             waver(&v);
         } else {
             strike(&v, prng_chance(&r->prng, 400) ? ALL_FOUNDERS : some);
-        }
-    }
-    for (unsigned round = 0; round < GOAL_ROUNDS_MAX && run_lacks_goal(r); round++) {
-        if (r->goal == RUN_VOLUME_LATE) {
-            waver(&v);
-        } else {
-            strike(&v, ALL_FOUNDERS);
         }
     }
     each_machine(e, &v, ALL) {

@@ -43,17 +43,17 @@ static bool has(unsigned set, unsigned machine)
     return machine < SIM_NODES_MAX && (set >> machine & 1) != 0;
 }
 
-void plan_pick_zones(struct plan *plan, uint64_t seed, struct prng *p)
+void plan_pick_zones(struct plan *plan, struct prng *p)
 {
     static const char *const own[] = {"a", "b", "c", "d", "e"};
     static const char *const paired[] = {"a", "a", "b", "b", "c"};
     static const uint32_t groups[] = {1, 6, 6, 16};
-    enum zones_story story = seed % ZONES_STORY_COUNT;
+    enum zones_story story = plan->story % ZONES_STORY_COUNT;
     bool is_three = story == ZONES_CUT || story == ZONES_OUTAGE;
-    plan_pick_members(plan, p);
+    plan_pick_restarts(plan, p);
     plan_set_founders(plan, is_three ? 3 : (unsigned)prng_between(p, 3, PLAN_FOUNDERS_MAX));
     plan->nodes = plan->founders + (story == ZONES_NON_VOTING ? 1 : 0);
-    plan->env.groups = plan->deals.groups = groups[prng_below(p, COUNT_OF(groups))];
+    plan->env.groups = groups[prng_below(p, COUNT_OF(groups))];
     plan->env.down_ms = DOWN_MS;
     plan->env.down_out_ms = DOWN_OUT_MS;
     bool is_paired = plan->founders == PLAN_FOUNDERS_MAX && prng_chance(p, 500);
@@ -291,7 +291,7 @@ void run_zones(struct run *r)
     pass_time(&z, 3 * REST_US); /* By chance the leaders may be right before the nodes know why. */
     expect_leaders(&z, z.near);
     if (!r->world.is_failed) {
-        stories[r->world.seed % ZONES_STORY_COUNT](&z);
+        stories[r->plan.story % ZONES_STORY_COUNT](&z);
     }
     expect_leaders(&z, z.near);
     asker_deinit(&z.asker);

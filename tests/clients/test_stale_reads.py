@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""CLIENT STALENESS with redis-py. The simulator's plan `stale` has the faults."""
+"""CLIENT STALENESS with redis-py. The simulator's row `stale` has the faults."""
 
 from typing import Any
 

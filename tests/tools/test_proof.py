@@ -152,7 +152,6 @@ def test_the_real_stages_have_all_suites_and_fit_two_cores() -> None:
     names = {suite.name.removesuffix(", sampled") for stage in stages for suite in stage.suites}
     check_eq({suite.name for suite in suites.long()} - names, set(), "long suites left out")
     took = {s.name: schedule.estimate([p for _, _, p in s.work()], 2).seconds for s in stages}
-    took["seeds"] = min(took["seeds"], 3200 / 2)
     took["others"] = (proof["DEFECTS_SECONDS"] + sum(changes.BUILD_SECONDS.values())) / 2
     check(sum(took.values()) <= 60 * proof["MINUTES_MAX"], f"the proof is too long: {took}")
 

@@ -152,7 +152,7 @@ def test_a_file_finds_its_tests():
 
 def test_ci_has_room_for_each_real_suite_that_a_change_touches():
     runner = runpy.run_path(str(ROOT / "tools/run-tests"))
-    candidates = [runner["candidate"](suite) for suite in [*suites.long(), *suites.sim("changed")]]
+    candidates = [runner["candidate"](suite) for suite in suites.long()]
     check_eq(len({c.name for c in candidates}), len(candidates), "different names")
     paths = files.tracked()
     for candidate in candidates:
@@ -186,14 +186,28 @@ def test_a_signal_ends_the_parts_and_removes_their_folders():
         check(not Path(folder).exists(), "its folder is left")
 
 
-def test_quotas_and_traces_can_fail():
-    plan = seeds.Plan("p", range(1, 3), 0, checked=1, quotas={"runs": {"a": 2, "*": 1}})
-    for line, failed in [("a=2 b=1", 0), ("a=1 b=1", 1), ("a=2 b=0", 1), ("b=1", 1), ("", 1)]:
-        (verdict,) = seeds.quotas(plan, [Verdict("p", 1, 0, [f"runs: {line}"])])
-        check_eq(verdict.failed, failed, f"quotas of {line!r}")
-    for hashes, failed in [("aa", 0), ("ab", 1), ("a", 1)]:
-        verdicts = [Verdict("p", 1, 0, [f"ok seed=1 hash={each}"]) for each in hashes]
-        check_eq(seeds.same_traces(plan, verdicts).failed, failed, f"traces {hashes}")
+def test_each_demand_on_a_swarm_can_fail():
+    def failures(*more, rows=seeds.rows(), levels=seeds.RELEASED + seeds.RELEASED[-1:] * 2):
+        lines = [
+            f"ok seed={seed} active={','.join(rows)} older={level} hash=a"
+            for seed, level in enumerate(levels)
+        ]
+        lines += ["holds: " + " ".join(f"{name}=1" for name in seeds.HOLDS)]
+        lines += ["excused ms: judged=100 waits=5", *more]
+        return sum(v.failed for v in seeds.judge([Verdict("sim", seeds.JUDGED_SEEDS, 0, lines)]))
+
+    check_eq(failures(), 0, "a swarm that has it all")
+    check_eq(failures(rows=seeds.rows()[1:]), 1, "a row that meets no other")
+    check_eq(failures(levels=seeds.RELEASED * 2), 1, "few upgrades from the last release")
+    check_eq(failures(levels=seeds.RELEASED[-1:] * 6), 1, "none from the others")
+    check_eq(failures("ok seed=9 active=none hash=a", "ok seed=9 active=none hash=b"), 1, "traces")
+    for line in ["faults: kill=3 rot=0", "not reached: a new point", "excused ms: waits=1"]:
+        check_eq(failures(line), 1, line)
+
+
+def test_make_test_has_each_row_of_the_swarm():
+    named = [row for part in seeds.each_row(seeds.FAST) for row in part.argv[-1].split(",")]
+    check_eq(sorted(named), sorted(seeds.rows()), "rows")
 
 
 if __name__ == "__main__":

@@ -30,8 +30,8 @@ connection at the front and the gateway, and those of one entry of the log. The 
 
 
 def tested() -> set[str]:
-    """Returns the causes that a plan's seeds must raise, or whose counter a test looks at."""
-    names = {name for plan in seeds.PLANS for name in plan.quotas.get("holds", {})}
+    """Returns the causes that a swarm must raise, or whose counter a test looks at."""
+    names = set(seeds.HOLDS)
     for test in ROOT.glob("tests/unit/**/test_*.c"):
         names |= {name.lower() for name in re.findall(r"holds\[HOLD_(\w+)\]", test.read_text())}
     return names

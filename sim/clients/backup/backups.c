@@ -15,9 +15,10 @@
 #define CALLS 40u
 #define STRUCK_PER_MILLE 300
 #define RELAY_STEPS 14u
-#define RELAY_CUTS 3u    /* Later attempts are left in peace. */
-#define FILES_SPARED 2u  /* for the time after healing */
-#define SILENCE_SEEDS 8u /* One in so many waits until the nodes give up by themselves. */
+#define RELAY_CUTS 3u   /* Later attempts are left in peace. */
+#define FILES_SPARED 2u /* for the time after healing */
+#define COMPARED_KEYS 24u
+#define SILENCE_PER_MILLE 80u /* These runs wait until the nodes give up by themselves. */
 #define LOOK_US (100 * MS_US)
 #define COMMAND_BYTES 64u
 
@@ -107,24 +108,32 @@ uint64_t backup_wall_ms(const struct tool *t)
     return SIM_WALL_START_MS + (uint64_t)e->options.wall_offset_ms + t->world->now_us / MS_US;
 }
 
+/* The keys go in batches, because the smallest buffers of a node hold no longer pipeline. */
 static void compare_database(struct image *m, struct tool *t, uint8_t database, struct buf *reads)
 {
     struct omap_item item;
-    struct bytes keys = {0};
-    size_t count = 2;
+    const struct omap_node *at = NULL;
     buf_printf(reads, "SELECT %u\nKEYS *\n", (unsigned)database);
-    size_t head = reads->size;
-    for (const struct omap_node *at = NULL; omap_next(&m->objects, &at, &item);) {
-        if (item.key.data[0] == database) {
-            image_put_reads(item.key, image_hides_fields(m, item.key), reads);
-            count += IMAGE_KEY_READS;
-        }
-    }
-    struct bytes told = tool_insist(t, buf_bytes(reads), count);
-    struct bytes wanted = image_run(m, database, bytes_of(reads->data + head, reads->size - head));
+    struct bytes told = tool_insist(t, buf_bytes(reads), 2);
     (void)asker_take(&told);
-    if (!resp_reply_take(&told, &keys) || !bytes_equal(told, wanted) ||
-        (uint64_t)asker_take(&keys).count != image_count(m, database)) {
+    bool is_same = (uint64_t)asker_take(&told).count == image_count(m, database);
+    for (bool has_more = true; has_more && is_same;) {
+        size_t keys = 0;
+        buf_clear(reads, SIZE_MAX);
+        buf_printf(reads, "SELECT %u\n", (unsigned)database);
+        size_t head = reads->size;
+        while (keys < COMPARED_KEYS && has_more) {
+            has_more = omap_next(&m->objects, &at, &item);
+            if (has_more && item.key.data[0] == database) {
+                image_put_reads(item.key, image_hides_fields(m, item.key), reads);
+                keys++;
+            }
+        }
+        told = tool_insist(t, buf_bytes(reads), 1 + keys * IMAGE_KEY_READS);
+        (void)asker_take(&told);
+        is_same = bytes_equal(told, image_run(m, database, bytes_from(buf_bytes(reads), head)));
+    }
+    if (!is_same) {
         world_fail(t->world, "cluster and backup differ in database %u", (unsigned)database);
     }
 }
@@ -314,7 +323,7 @@ static void run_last(void *ctx)
 {
     struct backups *b = ctx;
     struct tool *t = &b->tool;
-    bool is_silent = t->world->seed % SILENCE_SEEDS == 0;
+    bool is_silent = prng_chance(&t->prng, SILENCE_PER_MILLE);
     if (is_silent) {
         (void)tool_insist(t, bytes_of_text("DOUGONG BACKUP BEGIN 2\nDOUGONG CUT 2\n"), 2);
     } else {

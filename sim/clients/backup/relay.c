@@ -20,7 +20,7 @@ enum kind {
     KIND_MEMBER, /* Most steps are of this kind. */
 };
 #define KIND_CHOICES 32u
-#define MARKS_SEEDS 4u
+#define MARKS_PER_MILLE 250u
 
 /* N stands for the step's number, and ? for one of a few keys. Each write may be repeated. */
 static const struct {
@@ -74,7 +74,7 @@ static enum kind kind_of(const struct relay *r, unsigned step)
     uint64_t kind = prng_mix(prng_mix(r->tool.world->seed) + step) % KIND_CHOICES;
     if (kind > KIND_MEMBER || (kind == KIND_USER && !r->has_users)) {
         /* Only a run of marks would get past a cut that has locked all but them. */
-        return r->tool.world->seed % MARKS_SEEDS == 1 ? KIND_MARK : KIND_MEMBER;
+        return prng_mix(r->tool.world->seed) % 1000 < MARKS_PER_MILLE ? KIND_MARK : KIND_MEMBER;
     }
     return (enum kind)kind;
 }

@@ -8,8 +8,8 @@
 #include "sim/clients/values.h"
 
 /* No client of the old cluster uses this database. */
-#define OUTSIDER_DATABASE 9u
-#define OUTSIDER_SELECT "SELECT 9\n"
+#define OUTSIDER_DATABASE 13u
+#define OUTSIDER_SELECT "SELECT 13\n"
 #define THINK_US_MAX (60 * MS_US)
 #define GAP_US_MAX (300 * MS_US)
 #define PATIENCE_MS 4000u
@@ -244,6 +244,7 @@ static void run(void *ctx)
         .token_floor = r->is_clock_behind ? r->old->version_max : 0,
         .lock_delay_ms = prng_below(&t->prng, LOCK_DELAY_MS_MAX),
         .patience_ms = PATIENCE_MS,
+        .keeps_settings = r->keeps_settings,
     };
     if (prng_chance(&t->prng, 300)) {
         rehearse(r);
@@ -293,9 +294,16 @@ static void compare_new_backup(struct restorer *r)
     struct image image;
     image_init(&image);
     image.now_ms = r->image.now_ms;
+    /* Ephemeral znodes end with a restore, which changes their parents. */
     if (backup_take_image(t, &image) &&
-        !image_is_equal(&r->image, &image, 1u << OUTSIDER_DATABASE, &t->link.error)) {
+        !image_is_equal(&r->image,
+                        &image,
+                        1u << OUTSIDER_DATABASE | 1u << DATABASE_ZNODES,
+                        &t->link.error)) {
         world_fail(t->world, "a restore has changed %s", t->link.error.text);
+    }
+    if (!zk_image_has_lasting(&image, r->tree, zk_image_zxid(&r->image))) {
+        world_fail(t->world, "a restore has changed the tree of znodes");
     }
     expect_higher(r, "version", image.version_min);
     image_deinit(&image);

@@ -5,6 +5,7 @@
 #ifndef SIM_CLIENTS_BACKUP_RESTORER_H
 #define SIM_CLIENTS_BACKUP_RESTORER_H
 
+#include "sim/checkers/znodes/images.h"
 #include "sim/clients/backup/backups.h"
 
 /* This is what the tool's own commands and replies prove about the cluster. */
@@ -18,6 +19,8 @@ enum restorer_phase {
 struct restorer {
     enum restorer_phase phase;
     bool must_resume; /* For this and the next, a process is killed once its load has begun. */
+    const struct model_tree *tree; /* the model of the old cluster */
+    bool keeps_settings;           /* With the limit of a cache, keys would be evicted at once. */
     bool must_abort;
     bool has_resumed; /* A process has found a part of its work done. */
     bool has_aborted;

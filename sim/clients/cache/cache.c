@@ -14,13 +14,8 @@
 
 static bool has_level(struct cache *c)
 {
-    const struct sim_network *n = c->workload->network;
-    bool has = true;
-    for (unsigned i = 0; !c->has_level && i < n->machine_count; i++) {
-        has = has && sim_env_has_level(n->machines[i], LEVEL_EVICTION);
-    }
-    c->has_level = has;
-    return has;
+    c->has_level = sim_cluster_has_level(c->workload->network, LEVEL_EVICTION);
+    return c->has_level;
 }
 
 /* ---- settings -------------------------------------------------------------------------------- */

@@ -22,6 +22,7 @@
 struct cache_options {
     bool is_on;
     bool may_evict_all; /* No other client has keys, except for those of checkers/history.h. */
+    bool has_story;     /* See plans/evictions_story.c. */
     uint64_t think_us_max;
     uint64_t change_gap_us_max;
 };

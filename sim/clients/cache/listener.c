@@ -112,7 +112,7 @@ static void on_connected(void *owner)
 {
     struct cache_listener *l = owner;
     sim_conn_send(l->conn,
-                  bytes_of_text("HELLO 3\r\nCONFIG SET notify-keyspace-events Ee\r\n"
+                  bytes_of_text("HELLO 3\r\nCONFIG SET notify-keyspace-events E$e\r\n"
                                 "CLIENT TRACKING ON BCAST\r\n"
                                 "PSUBSCRIBE __keyevent@*__:evicted\r\n"));
 }

@@ -136,10 +136,10 @@ static void fire_write(void *owner, void *item, uint64_t tag)
 static void write_later(struct feed_writer *w)
 {
     struct world *world = w->all->workload->world;
-    bool is_burst =
-        world->now_us % world_paced(world, BURST_PERIOD_US) < world_paced(world, BURST_US);
+    uint64_t period_us = BURST_PERIOD_US * (1 + w->all->workload->options.idleness);
+    bool is_burst = world->now_us % world_paced(world, period_us) < world_paced(world, BURST_US);
     uint64_t most_us = is_burst && asker_is_connected(&w->asker) ? MS_US : THINK_US_MAX;
-    uint64_t us = prng_between(&w->all->prng, 1, world_paced(world, most_us));
+    uint64_t us = workload_rest_us(w->all->workload, &w->all->prng, most_us);
     world_schedule(world, us, fire_write, w, NULL, 0);
 }
 

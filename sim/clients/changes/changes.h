@@ -27,7 +27,8 @@
 
 struct feed_clients_options {
     bool is_on;
-    bool has_trims; /* The limits below, or full disks, may pass a reader. */
+    bool has_trims;  /* The limits below, or full disks, may pass a reader. */
+    bool may_be_off; /* Somebody turns the history off for a moment. */
     uint64_t history_ms;
     uint64_t history_bytes;
 };

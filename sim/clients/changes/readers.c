@@ -89,8 +89,10 @@ static void read_later(struct feed_client *c)
     struct feed_clients *f = c->all;
     struct world *w = f->workload->world;
     uint64_t most_us = prng_chance(&f->prng, 300) ? MS_US : THINK_US_MAX;
-    most_us = !f->is_draining && prng_chance(&f->prng, 10) ? ABSENCE_US_MAX : most_us;
-    world_schedule(w, prng_between(&f->prng, 1, world_paced(w, most_us)), fire_read, c, NULL, 0);
+    bool is_absent = !f->is_draining && prng_chance(&f->prng, 10);
+    uint64_t us = is_absent ? prng_below(&f->prng, ABSENCE_US_MAX)
+                            : workload_rest_us(f->workload, &f->prng, most_us);
+    world_schedule(w, us, fire_read, c, NULL, 0);
 }
 
 void feed_client_start(struct feed_client *c)
@@ -294,10 +296,11 @@ static void start_over(struct feed_client *c)
 }
 
 /* The reader may have come to a child that its position lacks. */
-static void take_gone(struct feed_client *c)
+static void take_gone(struct feed_client *c, struct bytes error)
 {
     struct feed_position p;
-    bool is_trimmed = false;
+    bool is_trimmed =
+        c->all->options.may_be_off && starts_with(error, "GONE the cluster keeps no history");
     check(c, feed_position_read(buf_bytes(&c->position), &p), "a position cannot be read");
     for (uint32_t g = 1; g <= LIMIT_GROUPS; g++) {
         is_trimmed = is_trimmed || history_position_get(&p.at, g).offset < c->all->trimmed[g];
@@ -315,7 +318,7 @@ void feed_client_told(void *owner, enum fate fate, struct bytes replies)
     (void)asker_take(&rest);
     struct resp_value v = asker_take(&rest);
     if (fate == FATE_TOLD && v.type == RESP_TYPE_ERROR && starts_with(v.text, "GONE ")) {
-        take_gone(c);
+        take_gone(c, v.text);
     } else if (!feed_is_answered(&c->asker, fate, replies)) {
         c->is_comparing = false;
     } else if (c->position.size == 0) {

@@ -294,7 +294,9 @@ struct archiver *archiver_create(struct backups *backups, const struct zk_histor
     tool_init(t, "archiver", a->backups->tool.faults, a->backups->tool.admin);
     tool_init(&a->churner, "churner", t->faults, t->admin);
     t->sent = on_sent;
-    a->may_break = a->is_unsettled = prng_chance(&t->prng, 250);
+    a->is_unsettled = prng_chance(&t->prng, 250);
+    /* If all clocks jump beyond history-time, the history ends as it would after that time. */
+    a->may_break = a->is_unsettled || t->faults->options.clocks == CLOCKS_ALL_AHEAD;
     a->directory = backup_memory_directory_create("archive");
     a->port = (struct backup_directory){
         .list = list_files,

@@ -4,7 +4,7 @@
 
 #include "base/protocol/resp_reply.h"
 
-#define DATABASE 5u
+#define DATABASE 3u
 #define COMMANDS_MAX 6u
 #define NAMES 2u
 #define NUMBERS 60u

@@ -14,13 +14,7 @@
 
 bool lock_clients_may_begin(struct lock_clients *t)
 {
-    const struct sim_network *n = t->workload->network;
-    unsigned count = 0;
-    while (!t->has_level && count < n->machine_count &&
-           sim_env_has_level(n->machines[count], LEVEL_LOCKS)) {
-        count++;
-    }
-    t->has_level = t->has_level || count == n->machine_count;
+    t->has_level = sim_cluster_has_level(t->workload->network, LEVEL_LOCKS);
     return t->has_level;
 }
 

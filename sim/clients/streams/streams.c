@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/level.h"
 #include "sim/clients/streams/rivals.h"
 
 #define PURPOSE_STREAMS 9700u /* Each client has one of the following purposes. */
@@ -248,6 +249,10 @@ static void fire_act(void *owner, void *item, uint64_t tag)
         asker_hang_up(&c->asker);
         return;
     }
+    if (!sim_cluster_has_level(c->asker.workload->network, LEVEL_REDIS_8)) {
+        world_schedule(s->history.world, THINK_US_MAX, fire_act, s, c, 0);
+        return;
+    }
     c->batch = pick_batch(c);
     bool vanishes = c->batch.verb == STREAM_READ && prng_chance(&s->prng, VANISH_PER_MILLE);
     ask(c, vanishes ? prng_between(&s->prng, 1, THINK_US_MAX) : PATIENCE_US);
@@ -272,8 +277,7 @@ static void fire_audit(void *owner, void *item, uint64_t tag)
 static void act_later(struct stream_client *c)
 {
     struct streams *s = c->streams;
-    uint64_t most_us = world_paced(c->asker.workload->world, THINK_US_MAX);
-    uint64_t us = s->is_draining ? 0 : prng_between(&s->prng, 1, most_us);
+    uint64_t us = s->is_draining ? 0 : workload_rest_us(c->asker.workload, &s->prng, THINK_US_MAX);
     world_schedule(s->history.world, us, fire_act, s, c, 0);
 }
 

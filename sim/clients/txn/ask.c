@@ -205,7 +205,8 @@ static void ask_multi(struct txn_client *c, struct buf *out, bool may_write, boo
     c->may_change = c->watched_count > 0;
     c->must_fail = has_error && is_strict;
     put_multi(c, out, is_strict);
-    if (has_script) {
+    /* A script that gets OOM leaves the rest of its transaction standing, which no deal can say. */
+    if (has_script && !(may_write && c->deals->workload->options.has_limit)) {
         put_script(c, out, may_write);
     } else {
         put_commands(c, out, may_write);

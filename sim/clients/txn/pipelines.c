@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/level.h"
 #include "base/mem.h"
 #include "sim/clients/connection.h"
 #include "sim/clients/values.h"
@@ -122,6 +123,7 @@ static void fire_ask(void *owner, void *item, uint64_t tag)
     }
     bool is_single = prng_chance(p, 400);
     enum form last = is_single || prng_chance(p, 400) ? FORM_POP : FORM_MSET;
+    last = sim_cluster_has_level(c->deals->network, LEVEL_WAITS) ? last : FORM_MSET;
     c->first = (uint32_t)c->deals->history.deal_count;
     c->count = is_single ? 1 : (uint32_t)prng_between(p, 3, DEPTH_MAX);
     for (uint32_t i = 0; i < c->count; i++) {

@@ -62,10 +62,7 @@ static void consider_real_lists(struct deals *d)
     bool is_due =
         d->options.has_real_lists && d->real_first == UINT32_MAX && !d->workload->is_draining;
     unsigned level = d->options.has_sets ? LEVEL_SETS : LEVEL_PAGES;
-    for (unsigned i = 0; is_due && i < d->network->machine_count; i++) {
-        is_due = sim_env_has_level(d->network->machines[i], level);
-    }
-    if (is_due) {
+    if (is_due && sim_cluster_has_level(d->network, level)) {
         d->real_first = d->history.key_count;
         take_new_lists(d);
     }

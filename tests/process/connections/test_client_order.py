@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""CLIENT ORDER and its defaults. The simulator's plan `orders` has the faults."""
+"""CLIENT ORDER and its defaults. The simulator's row `pipelines` has the faults."""
 
 from typing import Any
 
