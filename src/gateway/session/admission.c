@@ -3,6 +3,7 @@
  * users to what connections have begun (ACL-4).
  */
 #include "base/crc.h"
+#include "base/level.h"
 #include "base/mem.h"
 #include "base/protocol/resp_writer.h"
 #include "command/admin/login.h"
@@ -72,6 +73,19 @@ enum admission session_judge(struct session *session,
     return may(session, c, VERDICT_DIRECT, reply) ? ADMISSION_GRANTED : ADMISSION_REFUSED;
 }
 
+/*
+ * A founder that has lost its disk takes the cluster for a new one, and so knows only the default
+ * user. Clients give up for good after WRONGPASS, so the others wait for the level (ACL-3).
+ */
+static bool is_early_login(const struct session *session, const struct txn_command *c)
+{
+    const struct server *s = session->server;
+    struct credentials given;
+    return s->level < LEVEL_USERS && s->level_possible >= LEVEL_USERS && !session->is_inquiry &&
+           command_credentials(c->command, c->args, c->arg_count, &given) &&
+           users_find(&s->acl.users, given.user) == NULL;
+}
+
 enum admission session_admit(struct session *session,
                              const struct txn_command *c,
                              struct buf *reply)
@@ -83,6 +97,13 @@ enum admission session_admit(struct session *session,
     if (c->command->preparation == PREPARE_RECOVER ||
         !acl_is_current(&session->server->acl, session->taken_us)) {
         return session_admit_in_outage(session, c, reply);
+    }
+    if (is_early_login(session, c)) {
+        if (session_level_wait(session)) {
+            return ADMISSION_WAITS;
+        }
+        session_refuse_without_users(session, reply);
+        return ADMISSION_REFUSED;
     }
     if (client->login >= CLIENT_LOGIN_IMPLIED) {
         return may(session, c, VERDICT_DIRECT, reply) ? ADMISSION_GRANTED : ADMISSION_REFUSED;

@@ -179,6 +179,24 @@ TEST(a_pipeline_waits_behind_scrypt_only_once)
     stop();
 }
 
+/* A founder that has lost its disk is in this state, although its cluster may have the user. */
+TEST(an_unknown_user_is_not_called_wrong_before_the_level_is_confirmed)
+{
+    start();
+    server_set_level(&s.server, LEVEL_USERS - 1, LEVEL_NEWEST);
+    CHECK_SAYS(&a, "AUTH default any\r\n", OK);
+    CHECK_SAYS(&a, "AUTH ann a\r\n", "");
+    pass(&s, TIMEOUT_MS);
+    CHECK_BEGINS(heard(&a), "-CLUSTERDOWN ");
+    CHECK_SAYS(&a, "AUTH ann a\r\n", "");
+    server_set_level(&s.server, LEVEL_USERS - 1, LEVEL_USERS - 1); /* An older build is met. */
+    settle(&s);
+    fake_env_run_all(&s.below.env);
+    settle(&s);
+    CHECK_BEGINS(heard(&a), "-WRONGPASS ");
+    stop();
+}
+
 TEST(a_password_that_is_removed_during_scrypt_is_wrong)
 {
     start();
