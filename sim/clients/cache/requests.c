@@ -13,7 +13,7 @@
 #define ITEMS_MAX 24u
 #define ELEMENTS 36
 #define ELEMENT_BYTES 250
-#define TTL_S_MIN 100000u /* No key expires during a run. */
+#define TTL_S_MIN 1000000u /* No key expires, even if all clocks go ahead by six days. */
 #define REQUEST_STEPS_MAX 3u
 
 static const struct paged_type {
