@@ -246,8 +246,7 @@ static void fire_act(void *owner, void *item, uint64_t tag)
     struct stream_client *c = item;
     (void)tag;
     if (s->is_draining) {
-        asker_hang_up(&c->asker);
-        return;
+        return; /* The audit may be using this client by now. */
     }
     if (!sim_cluster_has_level(c->asker.workload->network, LEVEL_REDIS_8)) {
         world_schedule(s->history.world, THINK_US_MAX, fire_act, s, c, 0);
@@ -277,7 +276,7 @@ static void fire_audit(void *owner, void *item, uint64_t tag)
 static void act_later(struct stream_client *c)
 {
     struct streams *s = c->streams;
-    uint64_t us = s->is_draining ? 0 : workload_rest_us(c->asker.workload, &s->prng, THINK_US_MAX);
+    uint64_t us = workload_rest_us(c->asker.workload, &s->prng, THINK_US_MAX);
     world_schedule(s->history.world, us, fire_act, s, c, 0);
 }
 
@@ -289,6 +288,8 @@ static void on_done(void *owner, enum fate fate, struct bytes replies)
     if (s->is_auditing) {
         s->audits_done += has_succeeded ? 1 : 0;
         world_schedule(s->history.world, AUDIT_GAP_US, fire_audit, s, c, 0);
+    } else if (s->is_draining) {
+        asker_hang_up(&c->asker);
     } else {
         act_later(c);
     }
@@ -338,6 +339,11 @@ void streams_start(struct streams *s)
 void streams_drain(struct streams *s)
 {
     s->is_draining = true;
+    for (struct stream_client *c = s->clients; c < s->clients + STREAM_CLIENTS; c++) {
+        if (!c->asker.is_busy) {
+            asker_hang_up(&c->asker);
+        }
+    }
 }
 
 void streams_read_all(struct streams *s, unsigned node)
