@@ -19,6 +19,7 @@
 #define TEXT_BYTES_MAX (16u * KIB)
 #define PIPELINE_BYTES_MAX ((size_t)COMMANDS_MAX * (TEXT_BYTES_MAX + 64))
 #define COUNTER_EVERY 5u /* one command in this many is INCR; the rest are ECHO */
+#define NO_USERS_TEXT "CLUSTERDOWN this node does not reach a majority of group 0"
 
 static void fire_round(void *owner, void *item, uint64_t tag);
 
@@ -129,7 +130,8 @@ static void judge(struct writers *w, const struct resp_value *v)
 {
     bool is_good = !w->is_refused && w->told < w->count;
     if (v->type == RESP_TYPE_ERROR) {
-        w->is_refused = !is_counter(w->told); /* ECHO has no error of its own */
+        /* ECHO has no error of its own, but like any command it needs current users (ACL-2). */
+        w->is_refused = !is_counter(w->told) && !starts_with(v->text, NO_USERS_TEXT);
     } else {
         is_good = is_good && (is_counter(w->told) ? is_next_count(w, v) : is_echo(w, v));
     }
