@@ -91,7 +91,8 @@ void node_group(const struct node *node, uint32_t number, struct node_group *out
     out_group->txn_records = counts.records;
     out_group->level = shard_level(node->groups[number].shard);
     out_group->is_inside_entry = shard_is_inside_entry(node->groups[number].shard);
-    out_group->leases = shard_lease_count(node->groups[number].shard);
+    out_group->leases = shard_lease_count(node->groups[number].shard) -
+                        shard_lock_counts(node->groups[number].shard).zk_sessions;
     out_group->range = shard_range(node->groups[number].shard);
     out_group->is_splitting = shard_is_splitting(node->groups[number].shard);
     out_group->pages = shard_page_counts(node->groups[number].shard);
