@@ -140,11 +140,11 @@ static bool has_expiring_key(const struct workload *w, const struct pending *p)
     return false;
 }
 
-/* Returns whether a disk had no room even for deletions while op was in flight, or just before. */
-static bool may_be_spent(const struct workload *w, const struct linear_operation *op)
+/* Returns whether a disk has had no room even for deletions since that time, or just before. */
+static bool may_be_spent(const struct workload *w, uint64_t since_us)
 {
     const struct world *world = w->world;
-    bool is_spent = world->spent_us > 0 && world->spent_us + SPENT_NEWS_US >= op->call_us;
+    bool is_spent = world->spent_us > 0 && world->spent_us + SPENT_NEWS_US >= since_us;
     for (unsigned i = 0; i < w->network->machine_count; i++) {
         is_spent = is_spent || sim_env_is_spent(w->network->machines[i]); /* not sampled yet */
     }
@@ -166,7 +166,8 @@ static enum fate take_key(struct workload *w, const struct pending *p, const str
     if ((is_read || op->kind == LINEAR_DEL) && client_is_out_of_memory(v->text)) {
         return FATE_BAD;
     }
-    if (op->kind == LINEAR_DEL && starts_with(v->text, "MISCONF ") && !may_be_spent(w, op)) {
+    if (op->kind == LINEAR_DEL && starts_with(v->text, "MISCONF ") &&
+        !may_be_spent(w, op->call_us)) {
         return FATE_BAD;
     }
     return client_fate_of_error(w, v->text, !is_read || has_expiring_key(w, p));
@@ -370,6 +371,16 @@ static void fail_pipeline(struct workload_client *c,
     buf_deinit(&about);
 }
 
+/* A large read locks its database through the log, so it is refused where deletions are. */
+static bool may_refuse_large_read(const struct workload *w,
+                                  const struct pipeline_command *command,
+                                  struct bytes text)
+{
+    uint32_t piece_keys = w->network->machines[0]->options.piece_keys;
+    return piece_keys > 0 && command->key_count > piece_keys && starts_with(text, "MISCONF ") &&
+           may_be_spent(w, 0);
+}
+
 static void take_pipelined(struct workload_client *c,
                            const struct resp_value *v,
                            struct bytes items)
@@ -379,7 +390,8 @@ static void take_pipelined(struct workload_client *c,
     const struct pipeline_command *command = pipeline_next(&before);
     enum fate fate = FATE_TOLD;
     if (v->type == RESP_TYPE_ERROR) {
-        bool may_need_space = pipeline_is_write(command) || pipeline_meets_any_key(command);
+        bool may_need_space = pipeline_is_write(command) || pipeline_meets_any_key(command) ||
+                              may_refuse_large_read(w, command, v->text);
         /* With order by key, an early refusal can wait long behind the replies before it. */
         bool may_be_old = c->has_old_pipeline && may_need_space && w->options.has_full_disks &&
                           starts_with(v->text, "MISCONF ");
