@@ -8,7 +8,12 @@
 
 const char *ban_command(unsigned ban)
 {
-    static const char *const commands[BANS] = {"bitcount", "pfcount", "geopos", "geohash", "dump"};
+    /* No other client may need these. */
+    static const char *const commands[BANS] = {"bitcount",
+                                               "pfcount",
+                                               "geopos",
+                                               "geohash",
+                                               "bitfield_ro"};
     return commands[ban];
 }
 
