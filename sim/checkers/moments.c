@@ -1,6 +1,11 @@
 #include "sim/checkers/moments.h"
 
+#include <inttypes.h>
+
 #include "base/assert.h"
+
+/* The manual promises that a gap between two cuts ages the earlier files by an hour at most. */
+#define GAP_MS_MAX 3600000u
 
 void moments_init(struct moments *m, struct world *world, struct bytes secret)
 {
@@ -55,8 +60,14 @@ static enum status append(struct moments *m, struct backup_reader *file, struct 
     m->splits += manifest->is_delta && next->groups > base->groups;
     m->patches += next->image.patches;
     for (uint8_t database = 0; s == STATUS_OK && database < DATABASES_STORED; database++) {
-        if (image_count(&next->image, database) != manifest->keys[database]) {
-            s = error_set(error, STATUS_CORRUPT, "database %u has other keys at its cut", database);
+        uint64_t count = image_count(&next->image, database);
+        if (count != manifest->keys[database]) {
+            s = error_set(error,
+                          STATUS_CORRUPT,
+                          "database %u has %" PRIu64 " keys, and had %" PRIu64 " at its cut",
+                          database,
+                          count,
+                          manifest->keys[database]);
         }
     }
     return s;
@@ -99,6 +110,21 @@ static bool is_there(const struct moment_file *file)
     return file->bytes != NULL && !file->is_pruned;
 }
 
+/*
+ * The cluster's time may have been far ahead and have been set back. A moment with a time in the
+ * future is as old as the steps forward that have followed it.
+ */
+static uint64_t age_ms(const struct moments *m, unsigned sequence)
+{
+    uint64_t then_ms = m->at[sequence].time_ms;
+    uint64_t now_ms = m->at[m->last].time_ms;
+    uint64_t steps_ms = 0;
+    for (const struct saved_moment *at = &m->at[sequence]; at < &m->at[m->last]; at++) {
+        steps_ms += MIN(at[1].time_ms - MIN(at->time_ms, at[1].time_ms), GAP_MS_MAX);
+    }
+    return then_ms <= now_ms ? MIN(now_ms - then_ms, steps_ms) : steps_ms;
+}
+
 void moments_prune(struct moments *m, const char *name, uint64_t keep_ms)
 {
     bool is_restorable = false;
@@ -107,7 +133,7 @@ void moments_prune(struct moments *m, const char *name, uint64_t keep_ms)
     m->pruned++;
     for (unsigned i = 1; i <= m->last; i++) {
         is_restorable = is_there(&m->at[i].full) || (is_restorable && is_there(&m->at[i].delta));
-        if (!is_restorable && m->at[i].time_ms + keep_ms > m->at[m->last].time_ms) {
+        if (!is_restorable && age_ms(m, i) < keep_ms) {
             world_fail(m->world, "moment %u is lost by pruning %s", i, name);
         }
     }
