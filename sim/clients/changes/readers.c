@@ -319,6 +319,9 @@ void feed_client_told(void *owner, enum fate fate, struct bytes replies)
     struct resp_value v = asker_take(&rest);
     if (fate == FATE_TOLD && v.type == RESP_TYPE_ERROR && starts_with(v.text, "GONE ")) {
         take_gone(c, v.text);
+    } else if (fate == FATE_TOLD && c->position.size == 0 && c->all->options.may_be_off &&
+               starts_with(v.text, "ERR the cluster keeps no history")) {
+        start_over(c); /* There is no position until the history is on again. */
     } else if (!feed_is_answered(&c->asker, fate, replies)) {
         c->is_comparing = false;
     } else if (c->position.size == 0) {
