@@ -64,6 +64,12 @@ enum status saved_file_take(struct saved_file *file, struct tool *t)
     return status;
 }
 
+bool backup_may_fail(const struct tool *t, enum status s)
+{
+    return s == STATUS_IO || s == STATUS_BUSY || s == STATUS_NOT_FOUND ||
+           (s == STATUS_CORRUPT && tool_may_have_missed_rows(t));
+}
+
 struct backup_chain *saved_file_open(struct saved_file *file, struct tool *t)
 {
     struct backup_source *sources[BACKUPS_MAX];
@@ -272,7 +278,7 @@ static bool take_one(struct backups *b, bool is_quiet)
     b->cuts = 0;
     enum status s = saved_file_take(file, t);
     if (s != STATUS_OK) {
-        if (is_quiet || (s != STATUS_IO && s != STATUS_BUSY && s != STATUS_NOT_FOUND)) {
+        if (is_quiet || !backup_may_fail(t, s)) {
             world_fail(t->world, "a backup fails: %s", t->link.error.text);
         }
         backup_memory_deinit(&file->memory);

@@ -65,6 +65,8 @@ unsigned backups_judge(struct backups *b, struct image *m, const struct backup_s
 /* The rest runs on a tool's fiber, and fails the run if something is wrong. */
 /* Fills a file whose base and secret are set. */
 MUST_CHECK enum status saved_file_take(struct saved_file *file, struct tool *t);
+/* Returns true if faults explain that a backup or a delta fails so. */
+bool backup_may_fail(const struct tool *t, enum status s);
 /* Opens a file with its bases. Returns NULL after a failure. */
 struct backup_chain *saved_file_open(struct saved_file *file, struct tool *t);
 /* Fills an empty image. Returns false after a failure. */

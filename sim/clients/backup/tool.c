@@ -263,6 +263,7 @@ static uint64_t pick_call(struct tool *t, uint64_t calls, unsigned per_mille)
 void tool_begin_process(struct tool *t, uint64_t calls, unsigned per_mille)
 {
     tool_hang_up(t);
+    t->rebuilds = t->world->fault_count[SIM_FAULT_REBUILD];
     t->calls_until_kill = pick_call(t, calls, per_mille);
     t->calls_until_fault = pick_call(t, calls, per_mille);
 }
@@ -274,6 +275,18 @@ bool tool_end_process(struct tool *t)
     t->is_killed = false;
     t->calls_until_kill = t->calls_until_fault = 0;
     return was_killed;
+}
+
+bool tool_may_have_missed_rows(const struct tool *t)
+{
+    const struct sim_network *n = t->faults->network;
+    const struct world *w = t->world;
+    bool may =
+        w->fault_count[SIM_FAULT_LOSE_ROWS] > 0 && w->fault_count[SIM_FAULT_REBUILD] > t->rebuilds;
+    for (unsigned i = 0; i < n->machine_count; i++) {
+        may = may || (n->machines[i]->loses_rows && n->machines[i]->is_rotten);
+    }
+    return may;
 }
 
 void tool_kill(struct tool *t)

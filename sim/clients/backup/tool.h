@@ -31,6 +31,7 @@ struct tool {
     uint64_t wait;             /* counts the waits, to invalidate older wake-ups */
     uint64_t calls_until_kill; /* 0 if none is planned, like the next */
     uint64_t calls_until_fault;
+    uint64_t rebuilds; /* of all nodes, before its process began */
     unsigned node;
     bool is_connected;
     bool is_killed;
@@ -71,6 +72,8 @@ void tool_begin_process(struct tool *t, uint64_t calls, unsigned per_mille);
 bool tool_end_process(struct tool *t);
 /* Amid faults, crashes a node in a moment or cuts it off. It is often that of the connection. */
 void tool_strike(struct tool *t);
+/* Returns true if a store that this process could read has silently omitted rows. */
+bool tool_may_have_missed_rows(const struct tool *t);
 /* Kills the process at once, even after healing. */
 void tool_kill(struct tool *t);
 

@@ -213,7 +213,7 @@ static bool step(struct archiver *a)
     } else if (s == STATUS_INVALID && a->is_unsettled) {
         end_process(a);
         turn_history_on(t);
-    } else if (s != STATUS_OK && s != STATUS_IO && s != STATUS_BUSY && s != STATUS_NOT_FOUND) {
+    } else if (s != STATUS_OK && !backup_may_fail(t, s)) {
         world_fail(t->world, "backup --follow fails: %s", t->link.error.text);
     }
     return s == STATUS_OK;

@@ -5,13 +5,14 @@
 
 void changed_init(struct changed *c)
 {
-    *c = (struct changed){.scratch = buf_empty(BUF_UNBOUNDED)};
+    *c = (struct changed){.removal = blob_create(0), .scratch = buf_empty(BUF_UNBOUNDED)};
 }
 
 void changed_deinit(struct changed *c)
 {
     omap_deinit(&c->keys);
     omap_deinit(&c->pages);
+    blob_unref(c->removal);
     buf_deinit(&c->scratch);
 }
 
@@ -24,7 +25,9 @@ static void add_key(struct changed *c, const struct history_record *r)
     buf_append(&c->scratch, prefix, sizeof prefix);
     buf_append_bytes(&c->scratch, r->key);
     struct bytes key = buf_bytes(&c->scratch);
-    if (!r->has_pages || r->is_new_extent) {
+    if (r->kind != HISTORY_SET && r->kind != HISTORY_REWRITTEN) {
+        omap_put_later(&c->keys, key, blob_ref(c->removal));
+    } else if (!r->has_pages || r->is_new_extent) {
         omap_put_later(&c->keys, key, NULL);
     } else if (!omap_has(&c->keys, key)) {
         omap_put_later(&c->keys, key, blob_copy(extent_id_bytes(&r->extent)));
@@ -80,8 +83,9 @@ bool changed_next(struct changed *c, const struct omap_node **at, struct changed
     }
     *out = (struct changed_key){.key.name = bytes_from(item.key, PREFIX_BYTES),
                                 .slot = place_slot(get_u64_be(item.key.data + 1)),
-                                .database = item.key.data[0]};
-    if (item.value != NULL && list_pages(c, blob_bytes(item.value))) {
+                                .database = item.key.data[0],
+                                .is_removed = item.value == c->removal};
+    if (item.value != NULL && !out->is_removed && list_pages(c, blob_bytes(item.value))) {
         out->key.is_patch = true;
         out->key.pages = buf_bytes(&c->scratch);
     }

@@ -11,14 +11,15 @@
 struct changed {
     uint32_t flushed; /* a bit for each database that goes whole, and so has no keys here */
     /* private */
-    struct omap keys;  /* by database, place and name; the extent of a patch, or NULL */
+    struct omap keys;  /* by database, place and name; the extent of a patch, `removal`, or NULL */
     struct omap pages; /* by extent and number */
+    struct blob *removal;
     struct buf scratch;
 };
 
 void changed_init(struct changed *c);
 void changed_deinit(struct changed *c);
-/* The order of the records does not matter. */
+/* The records of one key must come in their order. */
 void changed_add(struct changed *c, const struct history_record *record);
 uint64_t changed_memory(const struct changed *c);
 
@@ -26,6 +27,7 @@ struct changed_key {
     struct cut_key key;
     uint16_t slot;
     uint8_t database;
+    bool is_removed; /* by its last record */
 };
 
 /* Lends the next key in the order of a backup. *at is NULL before the first. */

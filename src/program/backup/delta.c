@@ -103,6 +103,7 @@ static void plan_keys(struct take *t, struct changed *changed)
 {
     const struct omap_node *at = NULL;
     struct changed_key next;
+    uint64_t removals = 0;
     bool has_next = changed_next(changed, &at, &next);
     take_plan_anew(t);
     for (uint8_t database = 0; database < DATABASES_STORED; database++) {
@@ -118,9 +119,11 @@ static void plan_keys(struct take *t, struct changed *changed)
                    t->selections.size - section.selection_at < (size_t)SELECTION_BYTES) {
                 cut_key_append(&t->selections, &next.key);
                 section.keys++;
+                removals += next.is_removed;
                 has_next = changed_next(changed, &at, &next);
             }
             if (section.keys > 0) {
+                section.removals = removals;
                 take_plan(t, section);
             } else {
                 i++;

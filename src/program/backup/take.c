@@ -577,13 +577,30 @@ enum status take_pull(struct take *t)
 
 /* ---- the whole ------------------------------------------------------------------------------- */
 
+/* A store that has lost a row would pass its key off as deleted (DELTA-7). */
+static enum status check_removals(struct take *t, const struct take_section *section)
+{
+    if (section->subject != CUT_KEYS ||
+        backup_writer_counts(t->writer)->records[BACKUP_DELETED] <= section->removals) {
+        return STATUS_OK;
+    }
+    return error_set(&t->link->error,
+                     STATUS_CORRUPT,
+                     "group %u lacks a key of database %u that its history has written; the store "
+                     "of one of its nodes is damaged",
+                     (unsigned)t->groups[section->group].name.group,
+                     (unsigned)section->database);
+}
+
 /* Before a pause it stops asking and takes what is under way, so that each call makes progress. */
 enum status take_copy(struct take *t)
 {
     enum status s = STATUS_OK;
     while (s == STATUS_OK && take_has_section(t)) {
+        const struct take_section *section = section_at(t, t->section);
         s = take_pull(t);
         s = s == STATUS_OK && t->reply.next.offset == 0 ? write_records(t) : s;
+        s = s == STATUS_OK ? check_removals(t, section) : s;
         if (s == STATUS_OK && t->owed == 0 && take_has_section(t) && is_pause_due(t)) {
             end_download(t);
             return STATUS_INCOMPLETE;

@@ -12,6 +12,7 @@ struct take_section {
     enum cut_subject subject;
     uint32_t group;      /* its index in take.groups */
     uint64_t keys;       /* So many must come. */
+    uint64_t removals;   /* The histories name so many keys as removed, up to its end. */
     size_t selection_at; /* in take.selections */
     size_t selection_size;
     uint8_t database;

@@ -120,6 +120,20 @@ TEST(a_new_extent_goes_whole_whatever_comes_before_or_after)
     }
 }
 
+TEST(a_key_is_removed_only_if_its_last_record_says_so)
+{
+    struct changed c;
+    changed_init(&c);
+    for (enum history_kind kind = HISTORY_SET; history_has_key(kind); kind++) {
+        const struct omap_node *at = NULL;
+        struct changed_key key = {0};
+        changed_add(&c, &(struct history_record){.kind = kind});
+        CHECK(changed_next(&c, &at, &key) && !key.key.is_patch);
+        CHECK_EQ(key.is_removed, kind != HISTORY_SET && kind != HISTORY_REWRITTEN);
+    }
+    changed_deinit(&c);
+}
+
 TEST(an_object_with_too_many_changed_pages_goes_whole)
 {
     struct changed c;
