@@ -5,6 +5,7 @@
  */
 #include "base/endian.h"
 #include "model/format/state_row.h"
+#include "model/keyspace/history.h"
 #include "node/node_internal.h"
 #include "shard/upkeep/split.h"
 
@@ -28,6 +29,9 @@ static void drop(struct node *node,
 {
     struct keyspace home =
         loans_keyspace(&node->loans, group, generation, row->range, row->range_version);
+    struct history history = row->history;
+    /* A home stays for other groups, and with it would the rows of the history. */
+    (void)history_trim(&history, &node->store, &home, history.end);
     loans_drop_state(&node->loans, &node->store, home, row->databases);
     store_write_back_soon(&node->store);
     node->disk.reclaim.has_retired = true;
