@@ -4,9 +4,11 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/protocol/resp_reply.h"
 #include "program/backup/take.h"
 #include "program/backup/versions.h"
 #include "shard/snapshot/cuts.h"
+#include "sim/checkers/expiry.h"
 #include "sim/clients/connection.h"
 #include "sim/clients/values.h"
 
@@ -18,6 +20,7 @@
 #define RELAY_CUTS 3u   /* Later attempts are left in peace. */
 #define FILES_SPARED 2u /* for the time after healing */
 #define COMPARED_KEYS 24u
+#define SOON_MS 30000u        /* No comparison takes so long. */
 #define SILENCE_PER_MILLE 80u /* These runs wait until the nodes give up by themselves. */
 #define LOOK_US (100 * MS_US)
 #define COMMAND_BYTES 64u
@@ -122,8 +125,13 @@ static void compare_database(struct image *m, struct tool *t, uint8_t database, 
     buf_printf(reads, "SELECT %u\nKEYS *\n", (unsigned)database);
     struct bytes told = tool_insist(t, buf_bytes(reads), 2);
     (void)asker_take(&told);
-    bool is_same = (uint64_t)asker_take(&told).count == image_count(m, database);
-    for (bool has_more = true; has_more && is_same;) {
+    if ((uint64_t)asker_take(&told).count != image_count(m, database)) {
+        world_fail(t->world,
+                   "cluster and backup have other keys in database %u",
+                   (unsigned)database);
+    }
+    for (bool has_more = true; has_more && !tool_must_end(t);) {
+        struct bytes names[COMPARED_KEYS];
         size_t keys = 0;
         buf_clear(reads, SIZE_MAX);
         buf_printf(reads, "SELECT %u\n", (unsigned)database);
@@ -132,22 +140,47 @@ static void compare_database(struct image *m, struct tool *t, uint8_t database, 
             has_more = omap_next(&m->objects, &at, &item);
             if (has_more && item.key.data[0] == database) {
                 image_put_reads(item.key, image_hides_fields(m, item.key), reads);
-                keys++;
+                names[keys++] = bytes_from(item.key, 1);
             }
         }
         told = tool_insist(t, buf_bytes(reads), 1 + keys * IMAGE_KEY_READS);
         (void)asker_take(&told);
-        is_same = bytes_equal(told, image_run(m, database, bytes_from(buf_bytes(reads), head)));
+        struct bytes saved = image_run(m, database, bytes_from(buf_bytes(reads), head));
+        for (size_t i = 0; i < keys * IMAGE_KEY_READS && !tool_must_end(t); i++) {
+            struct bytes name = names[i / IMAGE_KEY_READS];
+            struct bytes a;
+            struct bytes b;
+            if (!resp_reply_take(&told, &a) || !resp_reply_take(&saved, &b) || !bytes_equal(a, b)) {
+                world_fail(t->world,
+                           "cluster and backup differ in key %.*s of database %u",
+                           (int)name.size,
+                           (const char *)name.data,
+                           (unsigned)database);
+            }
+        }
     }
-    if (!is_same) {
-        world_fail(t->world, "cluster and backup differ in database %u", (unsigned)database);
+}
+
+/* A key that expired amid a comparison would be in the image, and not in the cluster. */
+static void await_expiries(const struct image *m, struct tool *t)
+{
+    uint64_t now_ms = backup_wall_ms(t);
+    uint64_t until_ms = now_ms;
+    omap_each(item, &m->objects) {
+        struct object object;
+        if (object_of_row(item.value, &object) == STATUS_OK &&
+            object_due_ms(&object) < now_ms + SOON_MS) {
+            until_ms = MAX(until_ms, object_due_ms(&object) + EXPIRY_ERROR_MS);
+        }
     }
+    tool_sleep(t, (until_ms - now_ms) * MS_US);
 }
 
 void backup_compare(struct image *m, struct tool *t, uint8_t ignored)
 {
     struct buf reads;
     buf_init(&reads, SIZE_MAX / 2);
+    await_expiries(m, t);
     m->now_ms = backup_wall_ms(t);
     for (uint8_t database = 0; database < LIMIT_DATABASES && !tool_must_end(t); database++) {
         buf_clear(&reads, SIZE_MAX);
