@@ -1,9 +1,7 @@
 # All but main() is a library, so that unit tests can use parts of the simulator.
 sim_main_sources = files('main.c')
 sim_machine_sources = files(
-    'clients/switchover/operator.c',
-    'clients/switchover/sites.c',
-    'clients/switchover/users.c',
+    'checkers/excuses.c',
     'machine/cpu.c',
     'machine/disk.c',
     'machine/disk_image.c',
@@ -112,6 +110,9 @@ sim_lib = static_library(
         'clients/streams/rivals.c',
         'clients/streams/streams.c',
         'clients/subscribers.c',
+        'clients/switchover/operator.c',
+        'clients/switchover/sites.c',
+        'clients/switchover/users.c',
         'clients/times.c',
         'clients/txn/ask.c',
         'clients/txn/backup.c',

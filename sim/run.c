@@ -161,19 +161,14 @@ static bool has_newest_level(const struct sim_env *e)
     return true;
 }
 
-/*
- * The level need not rise if a wiped member has refused to start, since it can never confirm one.
- */
+/* A wiped member that has refused to start can never confirm a level. */
 static bool has_risen(const struct run *r)
 {
-    unsigned risen = 0;
-    for (unsigned i = 0; i < r->plan.nodes; i++) {
-        if (r->nodes[i].has_refused) {
-            return true;
-        }
-        risen += r->nodes[i].is_vacant || has_newest_level(&r->nodes[i]) ? 1 : 0;
+    bool have_all = true;
+    for (const struct sim_env *e = r->nodes; e < r->nodes + r->plan.nodes; e++) {
+        have_all = have_all && (sim_env_is_away(e) || has_newest_level(e));
     }
-    return risen == r->plan.nodes;
+    return have_all || excuse_if(EXCUSE_LEVEL_LACKS_NODE, watch_has_refusal(&r->watch));
 }
 
 /* Waits for the replicas to converge. The check is expensive, so it runs only at intervals. */
@@ -418,11 +413,12 @@ static bool is_splitter_idle(const struct run *r)
  */
 static void split_at_last(struct run *r)
 {
-    if (r->plan.splitter.count > 0 && !has_split(r)) {
+    if (r->plan.splitter.count > 0 && !has_split(r) &&
+        !excuse_if(EXCUSE_SPLIT_LACKS_VOTER, watch_has_refusal(&r->watch))) {
         r->splitter.options.may_crash = false;
         splitter_start(&r->splitter);
-        bool is_held_up =
-            !run_until_true(r, has_split, REPAIR_PATIENCE_US) && watch_has_laggard(&r->watch);
+        bool is_held_up = !run_until_true(r, has_split, REPAIR_PATIENCE_US) &&
+                          excuse_if(EXCUSE_SPLIT_GIVES_UP, watch_has_laggard(&r->watch));
         if (is_held_up) {
             workload_drain(&r->workload);
         }

@@ -271,6 +271,7 @@ struct run_result run_seed(const struct recipe *recipe,
         run_changes_go_back(&r);
     }
     coverage_add(coverage, &r);
+    excuses_add(&coverage->excuses);
     result.is_failed = r.world.is_failed;
     result.hash = r.world.trace_hash;
     memcpy(result.failure, r.world.failure, sizeof result.failure);

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "base/limits.h"
+#include "sim/checkers/excuses.h"
 #include "sim/clients/values.h"
 
 /* Nodes add up figures of different moments, and make room for writes that are still waiting. */
@@ -147,13 +148,16 @@ static bool was_reached(const struct setting *s)
 static const char *judge(const struct evictions *e, uint8_t database, const struct object *o)
 {
     const char *wrong = "although the policy spares it";
+    bool is_allowed = false;
     for (size_t i = 0; wrong != NULL && i < setting_count(e); i++) {
         const struct setting *s = &settings_of(e)[i];
         if (!s->is_over && allows(&s->limit, database, o)) {
-            wrong = e->may_lack_space || was_reached(s) ? NULL : "without need";
+            wrong = was_reached(s) ? NULL : "without need";
+            is_allowed = true;
         }
     }
-    return wrong;
+    bool is_needless = wrong != NULL && is_allowed;
+    return excuse_if(EXCUSE_SHORT_DISK_EVICTS, is_needless && e->may_lack_space) ? NULL : wrong;
 }
 
 bool evictions_see(struct evictions *e, uint8_t database, struct bytes key, const struct object *o)

@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/prng.h"
+#include "sim/checkers/excuses.h"
 
 #define DEAL_KEYS_MAX 32u
 #define DATA_KINDS (1u << CYCLES_WW | 1u << CYCLES_WR | 1u << CYCLES_RW)
@@ -320,11 +321,10 @@ static bool check_effects(struct append_history *h, uint32_t deal, struct buf *r
 static bool check_changed(struct append_history *h, uint32_t deal, struct buf *report)
 {
     const struct append_deal *d = &h->deals[deal];
+    bool was_absent = false;
     for (size_t i = d->step_first; i < d->step_first + d->step_count; i++) {
         const struct append_key *key = &h->keys[h->steps[i].key];
-        if (h->steps[i].kind == APPEND_WATCHED && h->steps[i].length == 0) {
-            return true;
-        }
+        was_absent |= h->steps[i].kind == APPEND_WATCHED && h->steps[i].length == 0;
         for (uint32_t t = 0; h->steps[i].kind == APPEND_WATCHED && t < key->count; t++) {
             const struct append_deal *writer = &h->deals[h->tags[key->tags[t]].deal];
             bool is_over = writer->fate == APPEND_DONE && writer->return_us < d->watch_us;
@@ -333,7 +333,8 @@ static bool check_changed(struct append_history *h, uint32_t deal, struct buf *r
             }
         }
     }
-    return fail_deal(h, deal, "was told that a watched key had changed, and none has", report);
+    return excuse_if(EXCUSE_WATCHED_ABSENCE, was_absent) ||
+           fail_deal(h, deal, "was told that a watched key had changed, and none has", report);
 }
 
 static bool collect(struct append_history *h,

@@ -2,6 +2,8 @@
 
 #include <inttypes.h>
 
+#include "sim/checkers/excuses.h"
+
 #define NOBODY UINT32_MAX
 /* A timeout may seem this much too short, as a node's clock drifts and is read once in a turn. */
 #define EARLY_US (2 * MS_US)
@@ -173,7 +175,7 @@ static void check_missing(const struct handouts *h,
             excused += c->count;
         }
     }
-    if (excused < missing) {
+    if (missing > 0 && !excuse_if(EXCUSE_LOST_POP, excused >= missing)) {
         world_fail(h->world,
                    "element %" PRIu32 " of key %" PRIu32
                    " or a later one is lost, or was popped for a closed connection",

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "sim/checkers/excuses.h"
 #include "sim/checkers/tally.h"
 
 #define LAGGARD_ENTRIES 200u
@@ -167,7 +168,7 @@ static void excuse_term(struct watch *w, uint32_t g, uint64_t term)
     if (term == w->groups[g].fixed_term + 1 && is_losing_a_voter(w->roster.map, g)) {
         w->groups[g].fixed_term = term;
     }
-    if (term > w->groups[g].fixed_term) {
+    if (!excuse_if(EXCUSE_HAND_OVER, term <= w->groups[g].fixed_term)) {
         world_fail(w->world, "group %" PRIu32 ": an election without a fault", g);
     }
 }
@@ -205,8 +206,7 @@ static void look_at_group(struct watch *w, struct sim_env *e, uint32_t g)
     *before = now;
 }
 
-/* A node that never restarts never closes its start numbers, and never finishes a copy. */
-static bool is_anybody_gone(const struct watch *w)
+bool watch_has_refusal(const struct watch *w)
 {
     for (unsigned i = 0; i < w->network->machine_count; i++) {
         if (w->network->machines[i]->has_refused) {
@@ -229,7 +229,7 @@ static bool has_its_replicas(const struct watch *w, unsigned node)
         if (seen->is_here != (own != NULL)) {
             return false;
         }
-        if (own != NULL && !seen->is_settled && !(is_anybody_gone(w) && own->role == own->wish)) {
+        if (own != NULL && !seen->is_settled && !(watch_has_refusal(w) && own->role == own->wish)) {
             return false;
         }
     }
@@ -540,7 +540,7 @@ static bool is_group_settled(const struct watch *w, uint32_t g)
         if (!e->is_up || !seen->is_here || !is_at_end(seen)) {
             return false;
         }
-        if (seen->prepared > 0 || (seen->txn_records > 0 && !is_anybody_gone(w))) {
+        if (seen->prepared > 0 || (seen->txn_records > 0 && !watch_has_refusal(w))) {
             return false; /* the finished watermarks must have passed every transaction */
         }
         if (first == NULL) {

@@ -75,6 +75,11 @@ bool watch_has_laggard(const struct watch *w);
  */
 bool watch_is_placed(const struct watch *w);
 /*
+ * Returns whether a member has refused to start, for good. It never closes its start numbers, and
+ * never finishes a copy.
+ */
+bool watch_has_refusal(const struct watch *w);
+/*
  * Returns whether the cluster has converged: all running nodes have the same log and state in every
  * group, nothing is in flight, no committed entry is missing, all replicas are placed, and no log
  * has more than segments_max segments.

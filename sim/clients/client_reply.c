@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/protocol/resp_reply.h"
+#include "sim/checkers/excuses.h"
 #include "sim/clients/client.h"
 #include "sim/clients/values.h"
 
@@ -36,7 +37,8 @@ static bool promises_not_executed(struct bytes text)
 static bool is_of_clocks(const struct workload *w, struct bytes text)
 {
     bool have_jumped = w->world->clock_least_ms != 0 || w->world->clock_most_ms != 0;
-    return have_jumped && starts_with(text, "ERR the clock of the node this client talks to ");
+    bool is_refused = starts_with(text, "ERR the clock of the node this client talks to ");
+    return excuse_if(EXCUSE_GATEWAY_CLOCK, have_jumped && is_refused);
 }
 
 /*

@@ -7,6 +7,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/protocol/resp_reply.h"
+#include "sim/checkers/excuses.h"
 #include "sim/clients/values.h"
 
 #define DISK_FILLER_CLIENT (SIM_CLIENTS_MAX - 1)
@@ -109,7 +110,7 @@ static void take_filling(struct disk_filler *g, bool is_ok)
 static bool has_no_room(const struct disk_filler *g)
 {
     for (unsigned i = 0; i < g->network->machine_count; i++) {
-        if (sim_env_has_no_room(g->network->machines[i])) {
+        if (excuse_if(EXCUSE_SPENT_DISK, sim_env_has_no_room(g->network->machines[i]))) {
             return true;
         }
     }
@@ -130,7 +131,6 @@ static void take_freeing(struct disk_filler *g, struct bytes error)
     } else if (g->world->now_us - g->since_us <= world_paced(g->world, PATIENCE_US)) {
         world_schedule(g->world, RETRY_US, fire_ask, g, NULL, 0);
     } else if (has_no_room(g)) {
-        reached("sim: only the operator can free a disk");
         finish(g);
     } else {
         world_fail(g->world,
@@ -146,7 +146,6 @@ static void take_waiting(struct disk_filler *g, bool is_ok)
         finish(g);
     } else if (g->world->now_us - g->since_us > world_paced(g->world, PATIENCE_US) &&
                has_no_room(g)) {
-        reached("sim: only the operator can free a disk");
         finish(g);
     } else if (g->world->now_us - g->since_us > world_paced(g->world, PATIENCE_US)) {
         world_fail(g->world, "all was deleted, and disks stay full");

@@ -1,5 +1,6 @@
 #include "sim/clients/users.h"
 
+#include "sim/checkers/excuses.h"
 #include "sim/clients/values.h"
 
 #define PURPOSE_ACL_CLIENTS 1100u /* Each ACL admin and each ACL client has two purposes. */
@@ -181,7 +182,8 @@ static bool is_refusal(const struct acl_client *c, const struct resp_value *v)
 /* A process that was cut off from the very first change is excused until it shows users (ACL-3). */
 static bool may_be_unaware(const struct acl_client *c)
 {
-    return c->all->unaware_boots[c->asker.node] >= c->asker.boot && c != &c->all->reader;
+    bool is_same_process = c->all->unaware_boots[c->asker.node] >= c->asker.boot;
+    return excuse_if(EXCUSE_FIRST_USERS, is_same_process && c != &c->all->reader);
 }
 
 static void judge_ban(struct acl_client *c, bool is_allowed)

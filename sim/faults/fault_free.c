@@ -1,5 +1,6 @@
 #include "sim/faults/fault_free.h"
 
+#include "sim/checkers/excuses.h"
 #include "sim/clients/txn/transactions.h"
 #include "sim/faults/faults.h"
 
@@ -22,9 +23,8 @@ static bool is_well(const struct sim_env *e)
     uint64_t now_us = e->world->now_us;
     bool is_slow = e->paused_until_us + SAMPLE_US > now_us || e->clogged_until_us > now_us ||
                    e->slow_disk_until_us > now_us || e->slow_jobs_until_us > now_us;
-    /* A node that is short of memory stops reading from its clients. */
     return sim_env_is_running(e) && e->number > 0 && !e->is_stopping && !is_slow &&
-           e->options.buffer_memory == 0 && !node_is_out_of_space(e->node);
+           !node_is_out_of_space(e->node);
 }
 
 static bool is_link_well(const struct sim_network *n, unsigned a, unsigned b)
@@ -51,6 +51,36 @@ bool fault_free_without(const struct fault_free *w, unsigned ignored)
     return is_fault_free;
 }
 
+/* Returns whether a node has lacked the memory to read from a client since the last sample. */
+static bool have_buffers_filled(struct fault_free *w)
+{
+    uint64_t holds_before = w->memory_holds;
+    bool is_full = false;
+    w->memory_holds = 0;
+    for (unsigned i = 0; i < w->network->machine_count; i++) {
+        const struct sim_env *e = w->network->machines[i];
+        if (sim_env_is_running(e) && e->options.buffer_memory > 0) {
+            w->memory_holds += node_stats(e->node)->holds[HOLD_CLIENT_MEMORY];
+            is_full |= sim_env_is_over_budget(e);
+        }
+    }
+    return is_full || w->memory_holds != holds_before;
+}
+
+/* Returns EXCUSE_COUNT if nothing excuses a delay now. */
+static enum excuse find_excuse(struct fault_free *w)
+{
+    if (have_buffers_filled(w)) {
+        return EXCUSE_FULL_BUFFERS;
+    }
+    if (w->deals != NULL && deals_are_listing(w->deals)) {
+        return EXCUSE_LOCKED_DATABASE;
+    }
+    bool is_distant = w->network->world->round_trip_us > 0;
+    return is_distant && w->has_rival != NULL && w->has_rival(w) ? EXCUSE_CONTENDED_KEYS
+                                                                 : EXCUSE_COUNT;
+}
+
 static void fire_sample(void *owner, void *item, uint64_t tag)
 {
     struct fault_free *w = owner;
@@ -58,16 +88,22 @@ static void fire_sample(void *owner, void *item, uint64_t tag)
     (void)item;
     (void)tag;
     uint64_t changes = faults_count(world) + w->watch->leader_changes + w->watch->slots.group_count;
-    bool is_fault_free = changes == w->changes && watch_can_commit(w->watch) &&
-                         fault_free_without(w, WATCH_NOBODY) &&
-                         (w->deals == NULL || !deals_are_listing(w->deals));
+    bool is_fault_free =
+        changes == w->changes && watch_can_commit(w->watch) && fault_free_without(w, WATCH_NOBODY);
+    if (is_fault_free) {
+        enum excuse excuse = find_excuse(w);
+        excuses_judge_time(excuse, SAMPLE_US);
+        /* A rival only stops the clock, while the other excuses end the period. */
+        if (excuse == EXCUSE_CONTENDED_KEYS) {
+            buf_append(&w->contended, &world->now_us, sizeof world->now_us);
+        } else {
+            is_fault_free = excuse == EXCUSE_COUNT;
+        }
+    }
     if (is_fault_free && w->was_fault_free) {
         ((struct span *)(void *)(w->spans.data + w->spans.size))[-1].to_us = world->now_us;
     } else if (is_fault_free) {
         buf_append(&w->spans, &(struct span){world->now_us, world->now_us}, sizeof(struct span));
-    }
-    if (is_fault_free && world->round_trip_us > 0 && w->has_rival != NULL && w->has_rival(w)) {
-        buf_append(&w->contended, &world->now_us, sizeof world->now_us);
     }
     w->changes = changes;
     w->was_fault_free = is_fault_free;

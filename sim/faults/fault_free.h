@@ -21,9 +21,10 @@ struct fault_free {
      */
     bool (*has_rival)(const struct fault_free *w);
     /* private */
-    struct buf contended; /* uint64_t: the times of the samples with a rival */
-    struct buf spans;     /* struct span */
-    uint64_t changes;     /* faults and changes of leaders, as of the last sample */
+    struct buf contended;  /* uint64_t: the times of the samples with a rival */
+    struct buf spans;      /* struct span */
+    uint64_t changes;      /* faults and changes of leaders, as of the last sample */
+    uint64_t memory_holds; /* waits of clients for memory, likewise */
     bool was_fault_free;
 };
 

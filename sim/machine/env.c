@@ -10,6 +10,7 @@
 #include "base/level.h"
 #include "base/mem.h"
 #include "ports/front/front.h"
+#include "sim/checkers/excuses.h"
 #include "sim/machine/internal.h"
 #include "sim/machine/io_threads.h"
 #include "sim/machine/tls.h"
@@ -17,7 +18,6 @@
 #define SMALL_SHARES_PART 16u
 #define IDLE_TURNS_MAX 1000u
 #define MILLION 1000000
-#define DISK_HEADROOM_BYTES 16384u /* disk space that a node needs beyond one log segment */
 #define DISK_BYTES_DEFAULT ((uint64_t)1 << 40)
 /* A node has PATIENCE_US to halt after an I/O error, or to stop when asked to. */
 #define PAUSE_LOOK_US (200 * MS_US)
@@ -48,21 +48,11 @@ void sim_env_check_loop(struct sim_env *e, const char *call)
     }
 }
 
-/* Returns whether the disk filled up before the node could notice. It may then halt and restart. */
-static bool was_surprised_by_full_disk(const struct sim_env *e)
-{
-    bool was_hindered = e->number == 0 || e->booted_at_us >= e->filled_at_us ||
-                        e->paused_until_us > e->filled_at_us ||
-                        e->slow_jobs_until_us > e->filled_at_us;
-    uint64_t least_bytes = e->options.log_segment_bytes + DISK_HEADROOM_BYTES;
-    return e->disk.others_bytes > 0 && was_hindered && sim_disk_free(&e->disk) < least_bytes;
-}
-
 /* Returns whether an injected fault explains a halt or a logged error. */
-static bool is_excused(const struct sim_env *e)
+static bool is_explained(const struct sim_env *e)
 {
     return e->disk.is_dead || e->disk.has_failed || e->is_start_allowed_to_fail || e->is_rotten ||
-           was_surprised_by_full_disk(e);
+           sim_env_was_surprised_by_full_disk(e);
 }
 
 /* Returns whether the text is that of a node which rightly gives up because it was removed. */
@@ -429,7 +419,7 @@ static void log_line(struct env *env, enum env_level level, const char *line)
     if (is_new_level_written(e, line) && !may_level_rise(e)) {
         world_fail(e->world, "%s stores a level that another node has never had", e->name);
     }
-    if (level == ENV_LEVEL_ERROR && !is_excused(e)) {
+    if (level == ENV_LEVEL_ERROR && !is_explained(e)) {
         world_fail(e->world, "%s logged an error: %s", e->name, line);
     }
 }
@@ -440,7 +430,7 @@ static void halt(struct env *env, const char *reason)
     sim_env_check_loop(e, "halt");
     world_trace(e->world, "%s halt %s", e->name, reason);
     (void)snprintf(e->halt_text, sizeof e->halt_text, "%s", reason);
-    if (!is_excused(e) && !is_farewell(e, reason)) {
+    if (!is_explained(e) && !is_farewell(e, reason)) {
         world_fail(e->world, "%s halted: %s", e->name, reason);
     }
 }
@@ -696,11 +686,12 @@ static void judge_start(struct sim_env *e, enum status status, const struct erro
     } else if (!is_ok && e->is_start_allowed_to_fail) {
         world_trace(e->world, "%s refuses to start: %s", e->name, error->text);
         refuse(e);
-    } else if (status == STATUS_NO_SPACE && e->disk.others_bytes > 0) {
+    } else if (excuse_if(EXCUSE_START_ON_FULL_DISK,
+                         status == STATUS_NO_SPACE && e->disk.others_bytes > 0)) {
         sim_env_end(e, SIM_CRASH_KILL); /* any other problem shows at a later start */
     } else if (!is_ok && e->is_rotten) {
         sim_env_call_operator(e, e->env.is_halted ? e->halt_text : error->text);
-    } else if (!is_ok && was_surprised_by_full_disk(e)) {
+    } else if (!is_ok && sim_env_was_surprised_by_full_disk(e)) {
         sim_env_end(e, SIM_CRASH_POWER_LOSS);
     } else if (!is_ok) {
         world_fail(e->world, "%s did not start: %s", e->name, error->text);

@@ -283,6 +283,8 @@ void sim_env_heal(struct sim_env *e);
  * disk is full, because other nodes assume that it has no reserve for them.
  */
 bool sim_env_is_spent(const struct sim_env *e);
+/* Returns whether the clients of a running node hold more than its --buffer-memory. */
+bool sim_env_is_over_budget(const struct sim_env *e);
 /*
  * Returns until when a slow job keeps the node from seeing that its disk has space again. If no job
  * does, that time is not in the future.

@@ -3,6 +3,8 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "node/node_internal.h"
+#include "sim/checkers/excuses.h"
 #include "sim/machine/internal.h"
 
 /* A stop waits for up to three jobs in a row: the batch in flight, one more, and the end marker. */
@@ -11,6 +13,7 @@
 #define FILL_STEP_US (150 * MS_US)
 #define FILL_STEPS 8u                   /* steps in which the reserve is taken */
 #define RESUME_US (2 * SECOND_US)       /* time for a node to notice that it has space again */
+#define DISK_HEADROOM_BYTES 16384u      /* disk space that a node needs beyond one log segment */
 #define JOIN_POLL_US (100 * MS_US)      /* between looks at whether a guest has joined */
 #define OPERATOR_US_MAX (2 * SECOND_US) /* the operator's reaction time */
 #define REBUILD_CRASH_PER_MILLE 300
@@ -165,6 +168,21 @@ bool sim_env_is_spent(const struct sim_env *e)
            (node_is_spent(e->node) || (e->is_older && node_is_out_of_space(e->node)));
 }
 
+bool sim_env_was_surprised_by_full_disk(const struct sim_env *e)
+{
+    bool was_hindered = e->number == 0 || e->booted_at_us >= e->filled_at_us ||
+                        e->paused_until_us > e->filled_at_us ||
+                        e->slow_jobs_until_us > e->filled_at_us;
+    uint64_t least_bytes = e->options.log_segment_bytes + DISK_HEADROOM_BYTES;
+    bool is_full = e->disk.others_bytes > 0 && sim_disk_free(&e->disk) < least_bytes;
+    return excuse_if(EXCUSE_START_ON_FULL_DISK, is_full && was_hindered);
+}
+
+bool sim_env_is_over_budget(const struct sim_env *e)
+{
+    return e->node->front.is_over_budget;
+}
+
 bool sim_env_has_no_room(const struct sim_env *e)
 {
     return sim_disk_free(&e->disk) == 0;
@@ -288,8 +306,7 @@ void sim_env_call_operator(struct sim_env *e, const char *text)
 
 void sim_env_scrub(struct sim_env *e)
 {
-    if (e->is_up && (e->is_rotten || e->loses_rows)) {
-        reached("sim: damage that no node has met");
+    if (excuse_if(EXCUSE_UNREAD_DAMAGE, e->is_up && (e->is_rotten || e->loses_rows))) {
         sim_env_call_operator(e, "a scrub found damage; dougong rebuild");
     }
 }
@@ -305,7 +322,6 @@ void sim_env_heal(struct sim_env *e)
 {
     e->options.has_lag = false;
     e->options.start_crash_per_mille = 0;
-    e->options.has_lag = false;
     e->deliveries_until_crash = 0;
     e->disk.ops_until_death = 0;
     e->disk.ops_until_error = 0;

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
+#include "sim/checkers/excuses.h"
 #include "sim/clients/backlog/bystanders.h"
 #include "sim/clients/backlog/loads.h"
 #include "sim/run_internal.h"
@@ -197,7 +198,10 @@ static void note_wait(struct story *s, enum miss miss, unsigned node, uint64_t s
     s->worst_us[miss] = MAX(s->worst_us[miss], us);
     bool is_end = miss == MISS_SESSION_STAYS || miss == MISS_EVENT || miss == MISS_LOCK_STAYS ||
                   miss == MISS_GRANT;
-    note(s, miss, node, us > misses[miss].limit_us + (is_end ? travel_us(s) : 0));
+    uint64_t limit_us = misses[miss].limit_us;
+    bool is_missed = us > limit_us && !excuse_if(EXCUSE_LEASE_BEHIND_VALUES,
+                                                 is_end && us <= limit_us + travel_us(s));
+    note(s, miss, node, is_missed);
 }
 
 static uint64_t death_of(const struct story *s, unsigned number)

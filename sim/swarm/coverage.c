@@ -129,6 +129,7 @@ void coverage_print(const struct coverage *c)
 #undef CONTENT
     };
     reached_each(print_point, &(struct walk){.shown = c->points});
+    excuses_print(&c->excuses);
     PRINT_ALL("runs with", c->contents, "%s", contents[i]);
     PRINT_ALL("faults", c->faults, "%s", sim_fault_name((enum sim_fault)i));
     PRINT_ALL("holds", c->holds, "%s", hold_texts[i].name);

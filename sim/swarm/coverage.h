@@ -2,6 +2,7 @@
 #ifndef SIM_SWARM_COVERAGE_H
 #define SIM_SWARM_COVERAGE_H
 
+#include "sim/checkers/excuses.h"
 #include "sim/faults/carriers.h"
 #include "sim/faults/member_steps.h"
 #include "sim/faults/splits.h"
@@ -25,6 +26,7 @@ struct coverage {
     uint64_t split_steps[SPLIT_STEP_COUNT];
     uint64_t carrier_steps[CARRIER_STEP_COUNT];
     uint64_t points[COVERAGE_POINTS_MAX];
+    struct excuses excuses;
 };
 
 struct run;

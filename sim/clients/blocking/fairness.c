@@ -6,6 +6,7 @@
 #include "base/level.h"
 #include "command/types/awaited.h"
 #include "messaging/wait/waits.h"
+#include "sim/checkers/excuses.h"
 
 #define PURPOSE_LINEUPS 931u
 #define TICK_US (5 * MS_US)
@@ -152,30 +153,41 @@ static uint64_t unlapsed_us(const struct lineups *l, unsigned leader)
            10;
 }
 
-/* Returns whether the leader has kept all waiters in its queue, and all promises, in this step. */
-static bool is_step_clean(const struct lineups *l)
+/* Returns EXCUSE_COUNT if the leader has kept all waiters, and all promises, in this step. */
+static enum excuse excuse_of_step(const struct lineups *l)
 {
     const struct lineup_step *s = &l->step;
     struct lineup_leader leader = find_leader(l);
     if (s->awaits_heir || leader.node != s->leader.node || leader.term != s->leader.term ||
-        leader.node == WATCH_NOBODY || l->world->now_us - s->led_us > unlapsed_us(l, leader.node)) {
-        return false;
+        leader.node == WATCH_NOBODY) {
+        return EXCUSE_WAITER_REGISTERS_LATE;
+    }
+    if (l->world->now_us - s->led_us > unlapsed_us(l, leader.node)) {
+        return EXCUSE_WAITER_PASSED_OVER;
     }
     for (unsigned i = 0; i < l->network->machine_count; i++) {
         if (i != s->victim && l->network->relinked_us[leader.node][i] >= s->pushed_us) {
-            return false;
+            return EXCUSE_WAITER_PASSED_OVER;
         }
     }
     /* A new leader waits only briefly for the nodes to register, and only for linked ones. */
-    return s->victim == WATCH_NOBODY ||
-           (leader.node != s->victim && faults_count(l->world) == s->faults &&
-            l->network->late_until_us < s->pushed_us &&
-            fault_free_without(l->fault_free, s->victim));
+    bool have_all_registered =
+        s->victim == WATCH_NOBODY ||
+        (leader.node != s->victim && faults_count(l->world) == s->faults &&
+         l->network->late_until_us < s->pushed_us && fault_free_without(l->fault_free, s->victim));
+    return have_all_registered ? EXCUSE_COUNT : EXCUSE_WAITER_REGISTERS_LATE;
+}
+
+/* Only the first excuse of a round is counted, as it covers all the rest. */
+static void excuse_round_if(struct lineups *l, enum excuse excuse, bool applies)
+{
+    l->is_excused = l->is_excused || (applies && excuse_if(excuse, true));
 }
 
 static void note_taken(struct lineups *l)
 {
-    l->is_excused = l->is_excused || !is_step_clean(l);
+    enum excuse excuse = excuse_of_step(l);
+    excuse_round_if(l, excuse, excuse != EXCUSE_COUNT);
     l->step.is_taken = true;
 }
 
@@ -205,14 +217,14 @@ static void judge_served(struct lineups *l, struct caller *served)
             reached("sim: the order of waiters is judged amid a leader's death");
         }
     }
-    l->is_excused = l->is_excused || is_transaction(l, &served->call);
+    excuse_round_if(l, EXCUSE_WAITER_OF_TWO_GROUPS, is_transaction(l, &served->call));
 }
 
 /* Before the first push, no pop can be under way for a waiter. */
 static void note_lost(struct lineups *l)
 {
     l->is_broken = l->is_broken || l->has_pushed;
-    l->is_excused = l->is_excused || l->has_pushed;
+    excuse_round_if(l, EXCUSE_LOST_POP, l->has_pushed);
 }
 
 /* A client whose node has lost power would learn of it only after seconds. */
@@ -316,7 +328,7 @@ static void add_waiter(struct lineups *l)
         call.keys[call.key_count++] = l->key;
     }
     /* A leader that has been replaced gives out tickets that precede those of its successor. */
-    l->is_excused = l->is_excused || (l->joined > 0 && find_leader(l).has_rival);
+    excuse_round_if(l, EXCUSE_WAITER_AT_OLD_LEADER, l->joined > 0 && find_leader(l).has_rival);
     caller_ask(&l->waiters[l->joined++], pick_node(l), &call);
 }
 
@@ -333,7 +345,7 @@ static void join(struct lineups *l)
         tick_after(l, TICK_US);
         return;
     }
-    l->is_excused = l->is_excused || !is_placed;
+    excuse_round_if(l, EXCUSE_WAITER_PASSED_OVER, !is_placed);
     if (l->joined < l->wanted && is_placed) {
         add_waiter(l);
         enter(l, LINEUPS_JOINING, TICK_US + dwell_us(l, 50));
@@ -375,7 +387,7 @@ static void fire_kill(void *owner, void *item, uint64_t tag)
     struct lineup_step *s = &l->step;
     (void)item;
     if (l->phase != LINEUPS_SERVING || s->pushed_us != tag || s->is_taken || !l->options.may_kill ||
-        !is_step_clean(l) || !fault_free_without(l->fault_free, WATCH_NOBODY)) {
+        excuse_of_step(l) != EXCUSE_COUNT || !fault_free_without(l->fault_free, WATCH_NOBODY)) {
         return;
     }
     if (find_leader(l).last_index == s->leader.last_index || prng_chance(&l->prng, 500)) {
@@ -417,7 +429,7 @@ static void stand(struct lineups *l)
     if ((is_empty && l->has_pushed) || (is_late && !are_gone_noticed(l))) {
         end_round(l);
     } else if (are_gone_noticed(l) && (is_ready || is_late || is_empty || l->is_excused)) {
-        l->is_excused = l->is_excused || !is_ready;
+        excuse_round_if(l, EXCUSE_WAITER_PASSED_OVER, !is_ready);
         push(l, leader);
         l->step.is_taken = is_empty;
     } else {

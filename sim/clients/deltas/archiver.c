@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "sim/checkers/excuses.h"
 #include "sim/checkers/znodes/images.h"
 #include "sim/clients/deltas/churn.h"
 #include "sim/machine/backup_directory.h"
@@ -45,7 +46,7 @@ static void judge(struct archiver *a, struct saved_moment *m, const struct archi
 {
     struct world *world = a->tool.world;
     a->cuts = 0;
-    if (a->moments.breaks > 0 && !a->may_break) {
+    if (a->moments.breaks > 0 && !excuse_if(EXCUSE_NEW_CHAIN, a->may_break)) {
         world_fail(world, "the chain of deltas breaks without a reason");
     }
     if (!a->is_quiet) {
