@@ -186,3 +186,17 @@ bool node_members_have_space(const struct engine_config *now,
     }
     return engine_config_voters(now) == 0 || engine_config_agreed(now, has_space) != 0;
 }
+
+bool node_members_need_full(const struct engine_config *now,
+                            const bool *is_full,
+                            const bool *is_away,
+                            unsigned node_count)
+{
+    bool is_either[LIMIT_NODES];
+    for (unsigned n = 0; n < node_count; n++) {
+        is_either[n] = is_full[n] || is_away[n];
+    }
+    /* Without any majority, it is not space that the group lacks. */
+    bool has_majority = node_members_have_space(now, is_away, node_count);
+    return !node_members_have_space(now, has_majority ? is_either : is_full, node_count);
+}

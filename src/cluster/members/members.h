@@ -47,5 +47,10 @@ bool node_members_are_placed(const struct engine_config *now,
 bool node_members_have_space(const struct engine_config *now,
                              const bool *is_full,
                              unsigned node_count);
+/* Returns true if every majority of the voters that are not away needs a full disk (NODE-14). */
+bool node_members_need_full(const struct engine_config *now,
+                            const bool *is_full,
+                            const bool *is_away,
+                            unsigned node_count);
 
 #endif

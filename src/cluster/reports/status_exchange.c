@@ -127,17 +127,19 @@ bool cluster_is_disk_full(const struct cluster *c, uint32_t number)
     return number == c->identity.number ? disk_is_full(c->disk) : c->facts[number - 1].said.is_full;
 }
 
-/* Returns true if at least half of the group's voters have full (or, if is_spent, spent) disks. */
+/* Returns true if the group cannot commit without a full (or, if is_spent, a spent) disk. */
 static bool are_most(const struct cluster *c, uint32_t group, bool is_spent)
 {
     bool is_full[LIMIT_NODES];
+    bool is_away[LIMIT_NODES];
     struct engine_config config;
     for (uint32_t n = 0; n < c->map->node_count; n++) {
         is_full[n] = is_spent ? c->facts[n].said.is_spent : c->facts[n].said.is_full;
+        is_away[n] = n + 1 != c->identity.number && c->facts[n].heard_since_us == 0;
     }
     is_full[c->identity.number - 1] = is_spent ? disk_is_spent(c->disk) : disk_is_full(c->disk);
     replica_config(c->groups[group].replica, &config);
-    return !node_members_have_space(&config, is_full, c->map->node_count);
+    return node_members_need_full(&config, is_full, is_away, c->map->node_count);
 }
 
 bool cluster_are_most_full(const struct cluster *c, uint32_t group)

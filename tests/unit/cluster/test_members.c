@@ -202,6 +202,16 @@ TEST(space_of_a_majority)
     /* Learners do not count, nor do nodes nobody knows. */
     CHECK(node_members_have_space(&now, (bool[]){true, false, false, true}, 4));
     CHECK(node_members_have_space(&now, (bool[]){false, true, true, true}, 2));
+    /* While a voter is away, one full disk is in each majority that is left. */
+    const bool nobody[] = {false, false, false, false};
+    const bool second[] = {false, true, false, false};
+    const bool third[] = {false, false, true, false};
+    const bool both[] = {false, true, true, false};
+    CHECK(node_members_need_full(&now, second, third, 4));
+    CHECK(node_members_need_full(&now, both, nobody, 4));
+    CHECK(!node_members_need_full(&now, second, nobody, 4));
+    CHECK(!node_members_need_full(&now, nobody, third, 4));
+    CHECK(!node_members_need_full(&now, nobody, both, 4));
     /* Half is no majority. */
     struct engine_member four[] = {member(1, 0, true),
                                    member(2, 0, true),
