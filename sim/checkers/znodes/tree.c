@@ -470,11 +470,11 @@ unsigned model_tree_sweep(struct model_tree *t, struct model_call *call)
     return delete_all(t, call, is_due);
 }
 
-bool model_tree_awaits_sweep(const struct model_tree *t)
+bool model_tree_awaits_sweep(const struct model_tree *t, int64_t until_ms)
 {
     const struct omap_node *at = NULL;
     for (const struct model_node *n; (n = model_tree_next(t, INT64_MAX, &at)) != NULL;) {
-        if (is_due(n, &(struct model_call){.now_ms = INT64_MAX})) {
+        if (is_due(n, &(struct model_call){.now_ms = until_ms})) {
             return true;
         }
     }

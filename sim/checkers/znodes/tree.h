@@ -75,8 +75,8 @@ void model_tree_import(struct model_tree *t,
                        struct model_call *call,
                        const struct model_node *node,
                        bool is_counted);
-/* Returns whether some container or TTL node will be swept without a further write. */
-bool model_tree_awaits_sweep(const struct model_tree *t);
+/* Returns whether some container or TTL node is due by then without a further write. */
+bool model_tree_awaits_sweep(const struct model_tree *t, int64_t until_ms);
 
 /* Returns NULL if the node did not exist then. INT64_MAX stands for now. */
 const struct model_node *model_tree_find(const struct model_tree *t,

@@ -10,6 +10,7 @@
 #define USER_CHANGES_PER_MILLE 80
 #define FLUSH_PATIENCE_US (3 * SECOND_US)
 #define ELECTION_GAP_US SECOND_US
+#define SWEEPS_AWAITED_MS 15000 /* This exceeds each time to live and grace, and small jumps. */
 
 bool znodes_is_overdue(const struct znodes *z, uint64_t due_us)
 {
@@ -99,12 +100,21 @@ static void kill_leader(struct znodes *z)
     }
 }
 
+/* What was stamped while all clocks were far ahead is not due before that time has really come. */
+static int64_t sweeps_awaited_ms(const struct znodes *z)
+{
+    const struct workload *w = z->workload;
+    uint64_t true_ms = w->options.wall_start_ms + w->world->now_us / MS_US;
+    return w->world->clock_most_ms > 0 ? (int64_t)true_ms + SWEEPS_AWAITED_MS : INT64_MAX;
+}
+
 static void fire_tick(void *owner, void *item, uint64_t tag)
 {
     struct znodes *z = owner;
     (void)item;
     (void)tag;
-    z->is_at_rest = !check_sessions(z) && !model_tree_awaits_sweep(&z->history.tree);
+    z->is_at_rest =
+        !check_sessions(z) && !model_tree_awaits_sweep(&z->history.tree, sweeps_awaited_ms(z));
     if (z->options.has_flushes && !z->is_draining && !z->flusher.is_busy &&
         prng_chance(&z->prng, FLUSHES_PER_MILLE)) {
         flush_or_evict(z);
