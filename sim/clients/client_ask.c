@@ -13,6 +13,8 @@
 #define SHORT_PX_MS_MAX 500u
 #define SLOW_PX_MS_MIN 800u
 #define SLOW_PX_MS_MAX 3000u
+#define PIECES_TRIP_US (5 * MS_US)
+#define PIECES_DEPTH_MIN 16u
 #define HOT_BRIEF_US (6 * SECOND_US)
 #define ORDER_ROUNDS_BATCH 3
 
@@ -252,10 +254,19 @@ static void ask_order_reads(struct workload_client *c, struct buf *out)
     expect(c, PENDING_GET_DATA)->pair = order_current(order);
 }
 
+/* With tiny pieces, each MGET or MSET is a large transaction, which takes many round trips. */
+static size_t pipeline_depth(const struct workload *w)
+{
+    bool has_pieces = w->network->machines[0]->options.piece_keys > 0;
+    uint64_t cost = has_pieces ? 1 + w->world->round_trip_us / PIECES_TRIP_US : 1;
+    return MAX(PIECES_DEPTH_MIN, PIPELINE_PENDING_MAX / cost);
+}
+
 static void ask_pipeline(struct workload_client *c, struct buf *out)
 {
     struct workload *w = c->workload;
     size_t count = (size_t)prng_between(&c->prng, 1, PIPELINE_PENDING_MAX);
+    count = MIN(count, pipeline_depth(w) - c->pipeline->pending_count);
     pipeline_ask(c->pipeline, &c->prng, count, &w->value_next, out);
     world_trace(w->world,
                 "client %u pipelines, %zu are under way",

@@ -110,10 +110,17 @@ void row_combined(struct plan *plan, struct prng *p)
     }
 }
 
+/*
+ * Large transactions take turns at the whole database, for many round trips each (PIECE-6). So at a
+ * distance, the crowds that wait for two or three keys must not all become large ones.
+ */
 void row_pieces(struct plan *plan, struct prng *p)
 {
+    bool is_crowded =
+        plan->layout.kind > LAYOUT_ZONES && plan_has(plan, WITH(WAITERS) | WITH(STREAMS));
+    uint64_t least = is_crowded ? 3 : plan_has(plan, WITH(MANY_GROUPS)) ? 2 : 1;
     add_deals(plan, 3);
-    plan->env.piece_keys = (uint32_t)prng_between(p, plan_has(plan, WITH(MANY_GROUPS)) ? 2 : 1, 4);
+    plan->env.piece_keys = (uint32_t)prng_between(p, least, 4);
 }
 
 void row_objects(struct plan *plan, struct prng *p)
