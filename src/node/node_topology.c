@@ -56,7 +56,7 @@ static enum status on_epochs(struct channel *channel, uint32_t sender, struct by
         e->is_urgent[false] = e->is_urgent[true] = true;
     }
     bool is_valid = t == NULL || (topology_merge_epoch(t, sender, theirs) &&
-                                  topology_merge_epoch(t, t->self, ours));
+                                  topology_merge_own_epoch(t, sender, ours));
     return is_valid ? STATUS_OK : STATUS_MALFORMED;
 }
 

@@ -156,6 +156,22 @@ bool topology_merge_epoch(struct topology *t, uint32_t node, uint64_t epoch)
     return true;
 }
 
+/* After a wrong clock, the epochs are ahead of the time, and a restart alone gives no higher one.
+ */
+bool topology_merge_own_epoch(struct topology *t, uint32_t sender, uint64_t epoch)
+{
+    bool may_be_old =
+        !t->nodes[sender].has_told_ours && epoch > 0 && epoch >= t->nodes[t->self].epoch;
+    if (!topology_merge_epoch(t, t->self, epoch)) {
+        return false;
+    }
+    t->nodes[sender].has_told_ours = true;
+    if (may_be_old) {
+        raise_epoch(t, t->self);
+    }
+    return true;
+}
+
 static void note_changes(struct topology *t)
 {
     uint64_t epoch_before = t->epoch;

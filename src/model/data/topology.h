@@ -38,6 +38,7 @@ struct topology_node {
     uint64_t epoch;
     /* private */
     bool has_parts;
+    bool has_told_ours; /* It has told this process at which epoch it shows this node. */
 };
 
 /* These slots have one master: a group, or a band while the slots are spread. */
@@ -125,5 +126,7 @@ bool topology_is_former(const struct topology *t, uint16_t slot);
 
 /* Adopts the epoch at which another node shows `node`. Returns false if it cannot be that one's. */
 MUST_CHECK bool topology_merge_epoch(struct topology *t, uint32_t node, uint64_t epoch);
+/* Does the same for this node's own epoch, but never settles on one from before its start. */
+MUST_CHECK bool topology_merge_own_epoch(struct topology *t, uint32_t sender, uint64_t epoch);
 
 #endif

@@ -187,6 +187,17 @@ TEST(only_a_node_that_gains_slots_gets_a_new_epoch)
     CHECK(topology_merge_epoch(&t, 1, own + MIB) && t.epoch == own + MIB);
 }
 
+TEST(an_epoch_from_before_the_start_is_outdone)
+{
+    begin(3, 4);
+    uint64_t old = t.nodes[1].epoch + MIB;
+    CHECK(topology_merge_own_epoch(&t, 2, old) && t.nodes[1].epoch > old);
+    /* Whatever the same node says later is an echo, or has a reason of its own. */
+    uint64_t given = t.nodes[1].epoch + MIB;
+    CHECK(topology_merge_own_epoch(&t, 2, given) && t.nodes[1].epoch == given);
+    CHECK(topology_merge_own_epoch(&t, 3, old) && t.nodes[1].epoch == given);
+}
+
 TEST(a_node_is_a_former_master_of_what_it_has_lost_or_may_have_had)
 {
     begin(3, 4);
