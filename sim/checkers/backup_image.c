@@ -182,7 +182,12 @@ enum status image_read(struct image *m, struct backup_chain *chain, struct error
             return error_set(error, STATUS_CORRUPT, "a record of kind %d is bad", (int)record.kind);
         }
     }
-    return status == STATUS_NOT_FOUND ? STATUS_OK : status;
+    if (status != STATUS_NOT_FOUND) {
+        return status;
+    }
+    const struct backup_range *first = backup_chain_range(chain, 0);
+    m->cut_ms = first != NULL ? first->time_ms : 0;
+    return STATUS_OK;
 }
 
 /* ---- folding deltas -------------------------------------------------------------------------- */

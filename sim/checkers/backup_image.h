@@ -18,6 +18,7 @@ struct image {
     struct omap scripts; /* Their texts are the keys. */
     struct libraries libraries;
     struct users users;
+    uint64_t cut_ms;      /* the time of a chain's first slot, or 0 */
     uint64_t version_min; /* of all objects, like the next */
     uint64_t version_max;
     uint64_t patches; /* in the last file */

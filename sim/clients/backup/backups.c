@@ -104,7 +104,7 @@ bool backup_take_image(struct tool *t, struct image *out_image)
     struct saved_file file = {0};
     backup_memory_init(&file.memory, "new backup");
     if (saved_file_take(&file, t) != STATUS_OK) {
-        world_fail(t->world, "a backup of the new cluster fails: %s", t->link.error.text);
+        world_fail(t->world, "a backup of a quiet cluster fails: %s", t->link.error.text);
     }
     bool is_read = !tool_must_end(t) && saved_file_read(&file, t, out_image);
     backup_memory_deinit(&file.memory);
@@ -181,7 +181,8 @@ void backup_compare(struct image *m, struct tool *t, uint8_t ignored)
     struct buf reads;
     buf_init(&reads, SIZE_MAX / 2);
     await_expiries(m, t);
-    m->now_ms = backup_wall_ms(t);
+    /* What had expired by the time of a backup stays expired where the clocks are behind. */
+    m->now_ms = MAX(backup_wall_ms(t), m->cut_ms);
     for (uint8_t database = 0; database < LIMIT_DATABASES && !tool_must_end(t); database++) {
         buf_clear(&reads, SIZE_MAX);
         if (database != ignored) {
@@ -358,6 +359,17 @@ static void expect_thaw(struct tool *t, uint64_t patience_us)
     }
 }
 
+/* Clocks that are behind can agree only about keys that do not expire near the last backup. */
+static void await_last_expiries(struct tool *t)
+{
+    struct image image;
+    image_init(&image);
+    if (backup_take_image(t, &image)) {
+        await_expiries(&image, t);
+    }
+    image_deinit(&image);
+}
+
 static void run_last(void *ctx)
 {
     struct backups *b = ctx;
@@ -369,6 +381,9 @@ static void run_last(void *ctx)
         (void)tool_insist(t, buf_bytes(&b->ends), b->end_count);
     }
     expect_thaw(t, is_silent ? (uint64_t)CUTS_SILENCE_MS * MS_US + SECOND_US : SECOND_US);
+    t->sent = NULL;
+    await_last_expiries(t);
+    t->sent = on_sent;
     (void)take_one(b, true);
     expect_thaw(t, SECOND_US);
     for (unsigned i = 0; i < BACKUP_TOKENS; i++) {
