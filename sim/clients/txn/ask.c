@@ -1,5 +1,6 @@
 /* Generates the commands that transaction clients send. */
 #include "base/assert.h"
+#include "base/level.h"
 #include "sim/clients/txn/lists.h"
 #include "sim/clients/txn/scripts.h"
 
@@ -643,6 +644,7 @@ static void begin_deal(struct txn_client *c)
         c->kind = DEAL_SCRIPTS;
     }
     if (!c->is_final && c->deals->options.has_listings &&
+        sim_cluster_has_level(c->deals->network, LEVEL_LARGE) &&
         deal_script_chance(c, LISTINGS_PER_MILLE)) {
         c->kind = DEAL_LISTING;
     }
