@@ -40,6 +40,7 @@ static void on_turned(void *owner, struct sim_env *e)
     if (plan_has_outages(&r->plan)) {
         majorities_turned(&r->majorities, e);
     }
+    faults_keep_clocks_outvoted(&r->faults);
     scenario_turned(&r->scenario, e);
     steps_turned(&r->steps, e);
     if (plan_has(&r->plan, WITH(COMBINED)) && e->is_up) {

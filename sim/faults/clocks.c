@@ -45,13 +45,50 @@ static int64_t pick_error_ms(struct faults *f, unsigned bits_max)
     return (int64_t)prng_between(&f->prng, least, 2 * least);
 }
 
+/* Returns how many clocks may be wrong among the present members. Siblings share one. */
+static unsigned minority_max(const struct faults *f)
+{
+    struct sim_env *const *machines = f->network->machines;
+    const struct map *map = f->watch->roster.map;
+    uint64_t hosts = 0;
+    for (unsigned i = 0; i < f->network->machine_count; i++) {
+        const struct sim_env *e = machines[i];
+        if (!e->is_vacant && !e->is_removed && (!e->has_joined || map_has_node(map, e->number))) {
+            hosts |=
+                UINT64_C(1) << (e->options.host != 0 ? e->options.host : SIM_NODES_MAX + 1 + i);
+        }
+    }
+    unsigned most = hosts != 0 ? ((unsigned)__builtin_popcountll(hosts) - 1) / 2 : 0;
+    return machines[0]->options.host != 0 ? MIN(most, 1) : most;
+}
+
+void faults_keep_clocks_outvoted(struct faults *f)
+{
+    if (!f->world->has_wrong_minority || !f->is_on) {
+        return;
+    }
+    unsigned wrong = 0;
+    unsigned count = f->network->machine_count;
+    for (unsigned i = 0; i < count; i++) {
+        wrong += f->clock_offset_ms[i] != 0;
+    }
+    bool has_hosts = f->network->machines[0]->options.host != 0;
+    if (wrong > 0 && (has_hosts ? 1 : wrong) > minority_max(f)) {
+        for (unsigned i = 0; i < count; i++) {
+            move_clock(f, i, 0);
+        }
+    }
+}
+
 /* The victim may be down, and then boots with that clock. Another is set right if it must be. */
 static void wrong_a_minority(struct faults *f)
 {
+    if (minority_max(f) == 0) {
+        return;
+    }
     unsigned count = f->network->machine_count;
     unsigned victim = (unsigned)prng_below(&f->prng, count);
-    bool has_hosts = f->network->machines[victim]->options.host != 0;
-    unsigned room = has_hosts ? 0 : (count - 1) / 2 - 1;
+    unsigned room = minority_max(f) - 1;
     int64_t ms = pick_error_ms(f, ERROR_BITS_MAX);
     if (!prng_chance(&f->prng, 500)) {
         ms = -ms;

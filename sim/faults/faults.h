@@ -65,6 +65,8 @@ void faults_deal_sent(struct faults *f,
                       unsigned group_count);
 /* Ends all faults for good. Machines that are down restart, except those that refused to start. */
 void faults_heal(struct faults *f);
+/* Sets all clocks right if members have left, so that the wrong ones would be no minority. */
+void faults_keep_clocks_outvoted(struct faults *f);
 uint64_t faults_count(const struct world *w);
 
 #endif
