@@ -357,6 +357,7 @@ static void spare_one(struct run *r)
         return;
     }
     uint64_t before = r->workload.operations;
+    r->workload.options.is_pinned = false; /* All clients might be those of that node. */
     e->is_kept_down = true;
     sim_env_crash(e, SIM_CRASH_POWER_LOSS);
     uint64_t until_us = r->world.now_us + world_paced(&r->world, SPARE_US);
