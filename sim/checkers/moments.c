@@ -111,18 +111,19 @@ static bool is_there(const struct moment_file *file)
 }
 
 /*
- * The cluster's time may have been far ahead and have been set back. A moment with a time in the
- * future is as old as the steps forward that have followed it.
+ * The cluster's time may have been far ahead and have been set back. A moment that a later one
+ * precedes in time is as old as the steps forward that have followed it.
  */
 static uint64_t age_ms(const struct moments *m, unsigned sequence)
 {
     uint64_t then_ms = m->at[sequence].time_ms;
-    uint64_t now_ms = m->at[m->last].time_ms;
     uint64_t steps_ms = 0;
+    bool was_ahead = false;
     for (const struct saved_moment *at = &m->at[sequence]; at < &m->at[m->last]; at++) {
         steps_ms += MIN(at[1].time_ms - MIN(at->time_ms, at[1].time_ms), GAP_MS_MAX);
+        was_ahead = was_ahead || at[1].time_ms < then_ms;
     }
-    return then_ms <= now_ms ? MIN(now_ms - then_ms, steps_ms) : steps_ms;
+    return was_ahead ? steps_ms : MIN(m->at[m->last].time_ms - then_ms, steps_ms);
 }
 
 void moments_prune(struct moments *m, const char *name, uint64_t keep_ms)
