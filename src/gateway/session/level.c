@@ -116,7 +116,8 @@ static bool is_held(const struct server *s, const struct command *command)
 {
     return (s->holds_clients || (s->is_founding && !ends_founding(command))) &&
            command->preparation != PREPARE_RECOVER &&
-           (command->policy != COMMAND_LOCAL || command->preparation == PREPARE_SET_LIMIT ||
+           (command->policy != COMMAND_LOCAL || command->role == ROLE_WATCHES ||
+            command->preparation == PREPARE_SET_LIMIT ||
             (command->flags & (COMMAND_WRITE | COMMAND_SCRIPT)) != 0 ||
             ((command->flags & COMMAND_PREPARED) != 0 && command_prepares_effect(command)));
 }

@@ -15,6 +15,7 @@ LIBRARY = "#!lua name=lib\nredis.register_function('one', function() return 1 en
 OPTIONS = ["--await-restore", "--election-timeout", "1000"]
 SHUT_OUT = [
     *map(str.split, ("SET a 1", "GET b", "MSET a 1 b 2", "LOCK.ACQUIRE a me", "LOCK.INFO a")),
+    ["WATCH", "a"],
     ["ACL", "SETUSER", "eve"],
     ["FUNCTION", "LOAD", LIBRARY],
     ["EVAL", "return redis.call('SET', KEYS[1], 1)", "1", "a"],
