@@ -111,16 +111,21 @@ void row_combined(struct plan *plan, struct prng *p)
 }
 
 /*
- * Large transactions take turns at the whole database, for many round trips each (PIECE-6). So at a
- * distance, the crowds that wait for two or three keys must not all become large ones.
+ * Large transactions take turns at the whole database, for a round trip to each group (PIECE-6). At
+ * a distance they must therefore stay few: the commands of waiters and stream clients then fit into
+ * one piece, and with many groups so do most deals.
  */
 void row_pieces(struct plan *plan, struct prng *p)
 {
-    bool is_crowded =
-        plan->layout.kind > LAYOUT_ZONES && plan_has(plan, WITH(WAITERS) | WITH(STREAMS));
-    uint64_t least = is_crowded ? 3 : plan_has(plan, WITH(MANY_GROUPS)) ? 2 : 1;
+    bool is_far = plan->layout.kind > LAYOUT_ZONES;
+    uint64_t least = plan_has(plan, WITH(MANY_GROUPS)) ? 2 : 1;
+    if (is_far && plan_has(plan, WITH(STREAMS) | WITH(MANY_GROUPS))) {
+        least = 6;
+    } else if (is_far && plan_has(plan, WITH(WAITERS))) {
+        least = 3;
+    }
     add_deals(plan, 3);
-    plan->env.piece_keys = (uint32_t)prng_between(p, least, 4);
+    plan->env.piece_keys = (uint32_t)prng_between(p, least, MAX(4, least + 1));
 }
 
 void row_objects(struct plan *plan, struct prng *p)
