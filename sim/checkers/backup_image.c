@@ -186,6 +186,7 @@ enum status image_read(struct image *m, struct backup_chain *chain, struct error
         return status;
     }
     const struct backup_range *first = backup_chain_range(chain, 0);
+    m->version_max = MAX(m->version_max, backup_chain_summary(chain)->operations);
     m->cut_ms = first != NULL ? first->time_ms : 0;
     return STATUS_OK;
 }
@@ -236,8 +237,12 @@ enum status image_fold(struct image *m,
                        struct error *error)
 {
     struct backup_record record;
-    inherit_keys(m, base, backup_reader_manifest(file)->flushed);
-    if (!backup_reader_manifest(file)->has_catalog) {
+    const struct backup_manifest *manifest = backup_reader_manifest(file);
+    for (uint32_t i = 0; i < manifest->range_count; i++) {
+        m->version_max = MAX(m->version_max, manifest->ranges[i].operations);
+    }
+    inherit_keys(m, base, manifest->flushed);
+    if (!manifest->has_catalog) {
         inherit_catalog(m, base);
     }
     enum status status = backup_reader_next(file, &record, error);

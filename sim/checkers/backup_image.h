@@ -19,9 +19,9 @@ struct image {
     struct libraries libraries;
     struct users users;
     uint64_t cut_ms;      /* the time of a chain's first slot, or 0 */
-    uint64_t version_min; /* of all objects, like the next */
-    uint64_t version_max;
-    uint64_t patches; /* in the last file */
+    uint64_t version_min; /* of all objects */
+    uint64_t version_max; /* of those, and of the groups' counters */
+    uint64_t patches;     /* in the last file */
     /* private */
     struct omap pages;  /* by the sum of their number and their extent's serial */
     uint64_t serial;    /* the highest so far */

@@ -10,6 +10,7 @@
 #define LIMIT_US (500 * MS_US)
 #define DOUBT_US (10 * SECOND_US) /* after healing, until no old command is on its way */
 #define LATE_MS 60000u
+#define LEAD_MS 60000u /* A promotion puts tokens at least so far ahead. */
 #define PATIENCE_MS 4000u
 #define LOCK_DELAY_MS_MAX 500u
 #define CALLS 250u
@@ -70,12 +71,24 @@ static void ignore_note(const char *line)
     (void)line;
 }
 
+/*
+ * A standby sees by itself how far its source's tokens are ahead. The manual asks for a floor only
+ * if the source's clocks have gone further ahead than any of the standby's files has shown.
+ */
+static bool needs_floor(const struct replayer *r, const struct tool *t)
+{
+    if (r->options.story == REPLAYER_UNTIL) {
+        return r->options.is_clock_behind;
+    }
+    uint64_t shown = r->old->moments.at[r->reached].image.version_max;
+    return t == &r->admin && r->old->tool.faults->options.clocks == CLOCKS_ALL_AHEAD &&
+           r->old->backups->version_max > shown + (uint64_t)LEAD_MS * VERSIONS_PER_MS;
+}
+
 static struct replay_options pick_options(const struct replayer *r, struct tool *t)
 {
-    /* A standby sees by itself how far its source's tokens are ahead. */
-    bool needs_floor = r->options.is_clock_behind && r->options.story == REPLAYER_UNTIL;
     struct replay_options o = {
-        .restore.token_floor = needs_floor ? r->old->backups->version_max : 0,
+        .restore.token_floor = needs_floor(r, t) ? r->old->backups->version_max : 0,
         .restore.patience_ms = t->faults->is_on ? world_paced(t->world, PATIENCE_MS) : 0,
         .restore.keeps_settings = r->options.keeps_settings,
         .restore.accepts_loss = r->accepts_loss && t == &r->follower,
