@@ -241,6 +241,7 @@ enum status image_fold(struct image *m,
     for (uint32_t i = 0; i < manifest->range_count; i++) {
         m->version_max = MAX(m->version_max, manifest->ranges[i].operations);
     }
+    m->cut_ms = manifest->time_ms;
     inherit_keys(m, base, manifest->flushed);
     if (!manifest->has_catalog) {
         inherit_catalog(m, base);

@@ -18,7 +18,7 @@ struct image {
     struct omap scripts; /* Their texts are the keys. */
     struct libraries libraries;
     struct users users;
-    uint64_t cut_ms;      /* the time of a chain's first slot, or 0 */
+    uint64_t cut_ms;      /* the time of its last file, or 0 */
     uint64_t version_min; /* of all objects */
     uint64_t version_max; /* of those, and of the groups' counters */
     uint64_t patches;     /* in the last file */

@@ -184,7 +184,7 @@ static bool explains(const struct batch *b, struct image *m, unsigned read)
     }
     m->now_ms = b->early_ms;
     struct blob *early = blob_copy(image_run(m, b->database, command));
-    m->now_ms = replayer_late_ms(b->replayer);
+    m->now_ms = replayer_late_ms(b->replayer, m);
     bool is_explained = bytes_equal(blob_bytes(early), b->replies[read]) ||
                         !bytes_equal(blob_bytes(early), image_run(m, b->database, command));
     struct buf name = buf_empty(BUF_UNBOUNDED);

@@ -19,10 +19,12 @@
 #define STRUCK_PER_MILLE 750
 #define DELTAS_MAX 6u
 
-uint64_t replayer_late_ms(const struct replayer *r)
+/* A moment may have been cut while all clocks were ahead, and what had expired then stays so. */
+uint64_t replayer_late_ms(const struct replayer *r, const struct image *moment)
 {
     const struct moments *m = &r->old->moments;
-    return MAX(backup_wall_ms(&r->admin), m->at[m->last].time_ms) + LATE_MS;
+    uint64_t old_ms = MAX(moment->cut_ms, m->at[m->last].time_ms);
+    return MAX(backup_wall_ms(&r->admin), old_ms) + LATE_MS;
 }
 
 /* ---- the tools ------------------------------------------------------------------------------- */
@@ -295,7 +297,7 @@ static void compare_images(struct replayer *r, struct image *old, struct image *
     omap_each(script, &new->scripts) {
         omap_put(&old->scripts, script.key, NULL);
     }
-    old->now_ms = new->now_ms = replayer_late_ms(r);
+    old->now_ms = new->now_ms = replayer_late_ms(r, old);
     if (!image_is_equal(old,
                         new,
                         1u << REPLAYER_DATABASE | 1u << DATABASE_ZNODES,

@@ -69,7 +69,7 @@ void replayer_finish(struct replayer *r);
 /* ---- for this folder ------------------------------------------------------------------------- */
 
 /* Returns a time by which all that is short-lived has expired, by the clocks of both clusters. */
-uint64_t replayer_late_ms(const struct replayer *r);
+uint64_t replayer_late_ms(const struct replayer *r, const struct image *moment);
 /* Is the function of a struct standby_reader's tool (reader.c). */
 void standby_reader_run(void *ctx);
 
