@@ -258,6 +258,7 @@ void row_znodes(struct plan *plan, struct prng *p)
     z->has_flushes = prng_chance(p, 500) && is_alone(plan) && !plan_has(plan, WITH(UPGRADE));
     z->has_users = z->has_flushes && prng_chance(p, 700);
     z->loses_users = z->has_users && prng_chance(p, 750);
+    plan->workload.has_limit |= z->has_flushes;
     plan->workload.clients = z->has_flushes ? 0 : plan->workload.clients;
     /* Some nodes refuse megabytes, by closing connections. */
     if (z->has_pages && plan_has(plan, WITH(LARGE)) && plan->has_faults) {

@@ -45,13 +45,24 @@ static void flush_or_evict(struct znodes *z)
     if (prng_chance(&z->prng, 500)) {
         asker_add(a, "CONFIG SET maxmemory 1 maxmemory-policy %s", cache_pick_policy(&z->prng));
     }
+    z->has_limit = true;
     asker_send(a, FLUSH_PATIENCE_US);
+}
+
+/* The checks that follow the clients need to write. */
+static void lift_limit(struct znodes *z)
+{
+    z->is_lifting = true;
+    asker_add(&z->flusher, "CONFIG SET maxmemory 0 maxmemory-policy noeviction");
+    asker_send(&z->flusher, FLUSH_PATIENCE_US);
 }
 
 static void on_flushed(void *owner, enum fate fate, struct bytes replies)
 {
     struct znodes *z = owner;
-    z->flushes += fate == FATE_TOLD && asker_take(&replies).type != RESP_TYPE_ERROR ? 1 : 0;
+    bool is_done = fate == FATE_TOLD && asker_take(&replies).type != RESP_TYPE_ERROR;
+    z->flushes += is_done && !z->is_lifting ? 1 : 0;
+    z->has_limit = !(is_done && z->is_lifting);
     asker_hang_up(&z->flusher);
 }
 
@@ -118,6 +129,9 @@ static void fire_tick(void *owner, void *item, uint64_t tag)
     if (z->options.has_flushes && !z->is_draining && !z->flusher.is_busy &&
         prng_chance(&z->prng, FLUSHES_PER_MILLE)) {
         flush_or_evict(z);
+    }
+    if (z->has_limit && z->is_draining && !z->flusher.is_busy) {
+        lift_limit(z);
     }
     if (z->options.has_imports && !z->is_draining && !z->importer.is_busy) {
         znodes_import(z);
@@ -209,7 +223,7 @@ bool znodes_are_idle(const struct znodes *z)
             return false;
         }
     }
-    return !z->flusher.is_busy && !z->importer.is_busy && !z->admin.is_busy;
+    return !z->flusher.is_busy && !z->has_limit && !z->importer.is_busy && !z->admin.is_busy;
 }
 
 bool znodes_are_at_rest(const struct znodes *z)

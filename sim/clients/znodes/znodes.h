@@ -81,6 +81,8 @@ struct znodes {
     struct faults *faults;
     const struct sim_env *rushed; /* Its clients only read. It is NULL between rushes. */
     struct asker flusher;
+    bool has_limit; /* The flusher may have set one. */
+    bool is_lifting;
     struct asker importer;
     uint64_t import_steps;
     struct asker admin;
