@@ -80,6 +80,7 @@ void client_take_replies(struct workload_client *c);
 enum fate client_fate_of_error(struct workload *w, struct bytes text, bool may_write);
 /* Returns whether the error says that the data is above maxmemory. */
 bool client_is_out_of_memory(struct bytes text);
+bool client_is_abort_for_users(const struct workload *w, struct bytes text);
 /*
  * Returns whether v is the error of an eviction, in a run whose memory budget can explain one. It
  * may take the place of any reply, or follow the last one (SERVER-6).

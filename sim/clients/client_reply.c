@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/protocol/error_texts.h"
 #include "base/protocol/resp_reply.h"
 #include "sim/checkers/excuses.h"
 #include "sim/clients/client.h"
@@ -60,6 +61,15 @@ bool client_is_out_of_memory(struct bytes text)
            starts_with(text, "EXECABORT Transaction discarded because of: " OOM_TEXT);
 }
 
+/* EXEC needs current users like any command (ACL-2), and the ACL admins change `default` too. */
+bool client_is_abort_for_users(const struct workload *w, struct bytes text)
+{
+    bool has_other_rights = starts_with(text, ERROR_EXEC_ABORTED "NOPERM ACLs rules changed ");
+    return w->options.has_users &&
+           (starts_with(text, ERROR_EXEC_ABORTED "CLUSTERDOWN ") ||
+            excuse_if(EXCUSE_SCRIPT_OF_OLD_RIGHTS, has_other_rights && w->scripts.is_on));
+}
+
 enum fate client_fate_of_error(struct workload *w, struct bytes text, bool may_write)
 {
     if (w->options.is_calm ||
@@ -76,6 +86,7 @@ enum fate client_fate_of_error(struct workload *w, struct bytes text, bool may_w
         return FATE_UNKNOWN;
     }
     bool is_refused = promises_not_executed(text) || is_of_clocks(w, text) ||
+                      client_is_abort_for_users(w, text) ||
                       scripts_explain_refusal(&w->scripts, text);
     return is_refused ? FATE_REFUSED : FATE_BAD;
 }

@@ -239,7 +239,8 @@ static enum fate fate_of_error(struct object_client *c, const struct asked *a, s
         return c->had_level ? FATE_BAD : FATE_REFUSED;
     }
     if (starts_with(text, "EXECABORT ") && !client_is_out_of_memory(text)) {
-        return a->is_aborted ? FATE_REFUSED : FATE_BAD;
+        return a->is_aborted || client_is_abort_for_users(c->owner->workload, text) ? FATE_REFUSED
+                                                                                    : FATE_BAD;
     }
     /* A read needs an entry if it decides an expiry, or falls back to votes. */
     bool may_write = a->purpose == FOR_WRITING || a->request.is_multi || a->request.is_script ||

@@ -383,7 +383,10 @@ static enum fate take_exec(struct txn_client *c,
     }
     if (begins_with(v, "EXECABORT ") && !client_is_out_of_memory(v->text)) {
         c->deals->failed++;
-        return c->must_fail || c->has_trouble ? FATE_REFUSED : FATE_BAD;
+        return c->must_fail || c->has_trouble ||
+                       client_is_abort_for_users(c->deals->workload, v->text)
+                   ? FATE_REFUSED
+                   : FATE_BAD;
     }
     if (c->kind == DEAL_SHELF && begins_with(v, "ERR the command '")) {
         return FATE_REFUSED; /* a group has not reached the cluster's level yet */
