@@ -262,9 +262,13 @@ static void restore_until(struct replayer *r, unsigned last)
     if (last < m->last && m->at[last + 1].time_ms > until_ms && prng_chance(&r->admin.prng, 500)) {
         until_ms = m->at[last + 1].time_ms - 1;
     }
+    /* If the time was set back, the later occurrence counts, unless a moment has the exact time. */
     for (unsigned i = r->first; i <= m->last; i++) {
+        bool is_exact = m->at[last].time_ms == until_ms;
         copy(r, i);
-        last = m->at[i].time_ms <= until_ms ? i : last;
+        if (i > last && (is_exact ? m->at[i].time_ms == until_ms : m->at[i].time_ms <= until_ms)) {
+            last = i;
+        }
     }
     r->first = r->copied = last;
     open_cluster(r, until_ms);
