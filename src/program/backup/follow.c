@@ -315,11 +315,17 @@ static enum status write_delta(struct backup_follower *f, struct take *t)
     return s;
 }
 
-/* Returns when long work has to pause, or 0. Slow deltas leave it half of the time. */
+/* Slow deltas leave long work half of the time. */
+uint64_t backup_follower_turn_ms(uint64_t every_ms, uint64_t paused_ms)
+{
+    return MAX(every_ms / 2, paused_ms) + 1;
+}
+
+/* Returns when long work has to pause, or 0. */
 static uint64_t next_pause_ms(const struct backup_follower *f)
 {
     const struct backup_follow_options *o = &f->options;
-    uint64_t earliest_ms = now_ms(f) + MAX(o->every_ms / 2, f->paused_ms) + 1;
+    uint64_t earliest_ms = now_ms(f) + backup_follower_turn_ms(o->every_ms, f->paused_ms);
     bool has_deltas =
         f->has_resumed && f->has_base && f->held_count < HELD_MAX && o->every_ms < o->full_every_ms;
     return has_deltas ? MAX(f->cut_due_ms, earliest_ms) : 0;

@@ -48,4 +48,7 @@ MUST_CHECK enum status backup_follower_step(struct backup_follower *f);
 /* Writes a last moment, with all writes up to this call, for a follower that is stopping. */
 MUST_CHECK enum status backup_follower_finish(struct backup_follower *f);
 
+/* Returns how long a full backup goes on, at least, after it has paused for a delta (DELTA-5). */
+uint64_t backup_follower_turn_ms(uint64_t every_ms, uint64_t paused_ms);
+
 #endif

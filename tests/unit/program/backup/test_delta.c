@@ -1,5 +1,6 @@
 #include "files.h"
 #include "program/backup/changed.h"
+#include "program/backup/follow.h"
 #include "program/backup/retention.h"
 
 /* ---- files ----------------------------------------------------------------------------------- */
@@ -159,6 +160,20 @@ TEST(a_selection_has_a_limit)
         cut_request_append(&encoded, &r);
         CHECK_EQ(cut_request_read(buf_bytes(&encoded), &r), size < sizeof zeros);
         buf_deinit(&encoded);
+    }
+}
+
+/* ---- pauses ---------------------------------------------------------------------------------- */
+
+TEST(deltas_of_any_duration_leave_a_full_backup_half_of_the_time)
+{
+    for (uint64_t every_ms = 1; every_ms <= 100000; every_ms *= 10) {
+        for (uint64_t delta_ms = 1; delta_ms <= 1000000; delta_ms *= 3) {
+            uint64_t turn_ms = backup_follower_turn_ms(every_ms, delta_ms);
+            CHECK(turn_ms >= delta_ms);
+            /* A quick delta is not put off beyond its interval. */
+            CHECK(2 * delta_ms >= every_ms || delta_ms + turn_ms <= every_ms);
+        }
     }
 }
 
