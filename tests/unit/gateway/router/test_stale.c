@@ -107,6 +107,21 @@ TEST(a_strict_rider_makes_its_read_strict)
     stop();
 }
 
+/* The rider has seen a later moment, before which no stale read of its connection may go. */
+TEST(a_strict_rider_raises_the_floor)
+{
+    start(LEVEL_LINKS);
+    pass(100);
+    w.keeps_args = true;
+    w.shards[2].riders_left = 1;
+    submit(&w, &asks[ask_count++], 0, "GET g");
+    w.staleness_ms = 0;
+    CHECK(!reads_stale());
+    w.staleness_ms = BOUND_MS;
+    CHECK(!reads_stale());
+    stop();
+}
+
 TEST(a_read_behind_a_strict_one_in_a_span_is_strict)
 {
     start(LEVEL_LINKS);
