@@ -127,7 +127,8 @@ static void run_init(struct run *r)
     large_init(&r->large, &r->workload, plan->env.has_large_values);
     objects_init(&r->objects, &r->workload, plan_has(plan, WITH(OBJECTS)), plan->has_sets);
     waiters_init(&r->waiters, &r->workload, &r->watch, &plan->waiters);
-    streams_init(&r->streams, &r->workload, &r->watch, &r->deals, plan->has_streams);
+    streams_init(&r->streams, &r->workload, &r->watch, plan->has_streams);
+    r->waiters.fault_free.deals = r->streams.fault_free.deals = &r->deals;
     fields_init(&r->fields, &r->workload, plan->has_fields);
     scanners_init(&r->scanners, &r->workload, plan->env.has_cluster_port);
     times_init(&r->times, &r->workload, plan_has(plan, WITH(CLOCKS)));

@@ -390,8 +390,9 @@ static bool may_refuse_large_read(const struct workload *w,
                                   struct bytes text)
 {
     uint32_t piece_keys = w->network->machines[0]->options.piece_keys;
-    return piece_keys > 0 && command->key_count > piece_keys && starts_with(text, "MISCONF ") &&
-           may_be_spent(w, 0);
+    bool is_large = piece_keys > 0 && command->key_count > piece_keys;
+    return is_large && starts_with(text, "MISCONF ") &&
+           excuse_if(EXCUSE_SPENT_DISK, may_be_spent(w, 0));
 }
 
 static void take_pipelined(struct workload_client *c,

@@ -297,16 +297,11 @@ static void on_done(void *owner, enum fate fate, struct bytes replies)
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
 
-void streams_init(struct streams *s,
-                  struct workload *workload,
-                  const struct watch *w,
-                  const struct deals *deals,
-                  bool is_on)
+void streams_init(struct streams *s, struct workload *workload, const struct watch *w, bool is_on)
 {
     *s = (struct streams){.is_on = is_on, .prng = world_prng(workload->world, PURPOSE_STREAMS)};
     stream_history_init(&s->history, workload->world);
     fault_free_init(&s->fault_free, w);
-    s->fault_free.deals = deals;
     s->fault_free.has_rival = streams_have_rival;
     for (unsigned i = 0; i < STREAM_CLIENTS; i++) {
         struct stream_client *c = &s->clients[i];

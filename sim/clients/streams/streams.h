@@ -72,11 +72,7 @@ struct streams {
     bool is_auditing;
 };
 
-void streams_init(struct streams *s,
-                  struct workload *workload,
-                  const struct watch *w,
-                  const struct deals *deals,
-                  bool is_on);
+void streams_init(struct streams *s, struct workload *workload, const struct watch *w, bool is_on);
 void streams_deinit(struct streams *s);
 void streams_start(struct streams *s);
 /* Starts no more calls. Those that block are given up within seconds. */
