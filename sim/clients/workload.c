@@ -304,6 +304,7 @@ void workload_expect_space(struct workload *w, uint64_t patience_us)
         uint64_t blind_until_us = sim_env_blind_until_us(w->network->machines[i]);
         from_us = MAX(from_us, blind_until_us);
     }
+    w->healed_us = w->world->now_us;
     w->no_space_until_us = from_us + patience_us;
     for (unsigned i = 0; i < w->client_count; i++) {
         w->clients[i].has_old_pipeline = w->clients[i].pending_count > 0;

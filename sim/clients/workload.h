@@ -55,6 +55,7 @@ struct workload {
     uint64_t unknown;    /* commands with an unknown outcome */
     uint64_t no_space;   /* commands refused for lack of space */
     uint64_t no_space_last_us;
+    uint64_t healed_us;         /* 0 until then */
     uint64_t no_space_until_us; /* such a refusal after this time fails the run */
     /* If set after workload_init, this is called when a client sees an expiring key disappear. */
     void (*key_ended)(void *owner);
