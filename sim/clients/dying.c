@@ -328,7 +328,10 @@ static void fire_round(void *owner, void *item, uint64_t tag)
     g->round++;
     g->phase = DYING_CLIENTS_PIPELINING;
     g->write_count = (int64_t)prng_between(&g->prng, WRITES_MIN, WRITES_MAX);
-    g->replies_left = (unsigned)prng_between(&g->prng, DYING_CLIENTS_REPLIES_MIN, REPLIES_MAX);
+    /* Each reply takes a round trip, and at a distance the client must still die amid the faults.
+     */
+    unsigned most = g->world->round_trip_us > 0 ? DYING_CLIENTS_REPLIES_MIN : REPLIES_MAX;
+    g->replies_left = (unsigned)prng_between(&g->prng, DYING_CLIENTS_REPLIES_MIN, most);
     ask(g);
 }
 

@@ -164,7 +164,9 @@ static void on_read(void *owner, struct bytes bytes)
 
 static void on_ended(void *owner)
 {
-    end_round(owner);
+    struct writers *w = owner;
+    w->rounds += w->told > 0;
+    end_round(w);
 }
 
 static const struct sim_client_events writer_events = {

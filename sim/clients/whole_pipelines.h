@@ -20,7 +20,7 @@ struct writers {
     struct world *world;
     struct sim_network *network;
     bool is_on;
-    uint64_t rounds; /* pipelines that were fully answered */
+    uint64_t rounds; /* pipelines whose replies were judged, up to the last or to a close */
     /* private */
     struct prng prng;
     enum writers_phase phase;
