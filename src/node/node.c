@@ -325,7 +325,9 @@ static void create_scripts(struct node *node)
     scripts_init(&node->scripts, node->env, router_request_timeout_ms(node->router));
     sandbox_limit_memory(node->scripts.sandbox, memory_share(node->env, SHARE_SCRIPTS));
     uint32_t script_time_ms = node->options.config.script_time_ms;
-    bool is_given = script_time_ms > 0 || node->options.is_script_time_given;
+    /* A time of 0 means no limit if it was given, and else the default. */
+    uint64_t bit = SETTINGS_BIT(offsetof(struct settings, script_time_ms));
+    bool is_given = script_time_ms > 0 || (node->settings.given & bit) != 0;
     node->settings.script_time_ms = is_given ? script_time_ms : node->scripts.time_limit_ms;
 }
 
@@ -404,15 +406,14 @@ enum status node_replay(struct node *node, struct error *error)
     return node_open_log(node, error);
 }
 
-/* Two defaults follow from the memory and the request timeout. A change of those is no edit. */
+/* The values in force may follow from the memory or the request timeout, which makes no edit. */
 static void note_options(struct node *node)
 {
     const struct node_options *o = &node->options;
     struct identity *identity = &node->cluster.identity;
     struct settings given = node->settings;
-    bool is_unlimited = o->is_script_time_given && o->config.script_time_ms == 0;
-    given.script_time_ms = is_unlimited ? UINT64_MAX : o->config.script_time_ms;
-    given.max_clients = o->is_max_clients_given ? o->config.max_clients : 0;
+    given.script_time_ms = o->config.script_time_ms;
+    given.max_clients = o->config.max_clients;
     option_edits_note(&identity->edits, &given, !identity->has_log, node->env);
 }
 

@@ -98,8 +98,6 @@ struct node_options {
     struct evict_change maxmemory;   /* the options among maxmemory and its policy */
     uint64_t maxmemory_binary;       /* as in struct options, or 0 */
     bool is_maxmemory_flag;          /* One came as a flag, which no earlier build has ignored. */
-    bool is_max_clients_given;
-    bool is_script_time_given; /* Then a time of 0 means no limit, and not the default. */
     /* Supplies process facts for INFO. It may be NULL. */
     void (*describe_process)(struct node_process *out);
     /* Returns what the last look at the secret's origin has found. It may be NULL. */

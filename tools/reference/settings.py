@@ -19,11 +19,12 @@ them too. Of a `CONFIG SET` and a start with an edited value, the later wins:
 
 | If a change lasts | a value counts as edited if | and then holds for |
 |---|---|---|
-| while one of the nodes runs | this node had another at its last start | the restarted node |
+| while one of the nodes runs | this node had another at its last start, or its line is new or gone | the restarted node |
 | for good | the same; a password, if it is new to the cluster | all nodes |
 
-Such a change also reaches the nodes that restart or join later. A client's [scope](admin-commands.md#client-scope)
-is usually the whole cluster. The settings that a restore or a standby brings count as a `CONFIG SET`.
+Such a change also reaches the nodes that restart or join later, unless edits have replaced it on all the others. A
+client's [scope](admin-commands.md#client-scope) is usually the whole cluster. The settings that a restore or a standby
+brings count as a `CONFIG SET`.
 """
 
 REMARKS = """

@@ -53,7 +53,7 @@ struct sources *sources_read(const struct sources_host *host,
 void sources_destroy(struct sources *s);
 
 bool sources_have_failed(const struct sources *s);
-/* The name is that of an option, without its dashes. */
+/* The name is that of an option, without its dashes. Any other name gives SOURCE_DEFAULT. */
 enum source sources_source_of(const struct sources *s, const char *name);
 /* Visits the errors and warnings in order. Each names its line or variable, and no password. */
 void sources_each_note(const struct sources *s, void (*fn)(bool is_error, const char *text));

@@ -26,7 +26,8 @@ bool sources_have_failed(const struct sources *s)
 
 enum source sources_source_of(const struct sources *s, const char *name)
 {
-    return s->origins[sources_find_option(bytes_of_text(name)) - options_server_table].source;
+    const struct option *o = sources_find_option(bytes_of_text(name));
+    return o != NULL ? s->origins[o - options_server_table].source : SOURCE_DEFAULT;
 }
 
 void sources_each_note(const struct sources *s, void (*fn)(bool is_error, const char *text))

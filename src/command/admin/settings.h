@@ -48,7 +48,11 @@ struct settings {
     uint32_t io_threads;           /* those beside the loop; fixed at the start */
     bool is_expiring;              /* background expiry is on (DEBUG SET-ACTIVE-EXPIRE) */
     struct settings_thresholds thresholds;
+    uint64_t given; /* Each field that has been set, if only to its default, has its bit here. */
 };
+
+#define SETTINGS_BIT(offset) (UINT64_C(1) << (offset) / sizeof(uint64_t))
+_Static_assert(sizeof(struct settings) <= 64 * sizeof(uint64_t), "each field has a bit");
 
 #define SETTINGS_DEFAULT                                                                           \
     {                                                                                              \

@@ -594,6 +594,7 @@ void setting_apply(const struct setting *s, const struct command_admin *admin, i
 {
     if (s->change == SETTING_LIVE) {
         memcpy((uint8_t *)admin->settings + s->offset, &value, sizeof value);
+        admin->settings->given |= SETTINGS_BIT(s->offset);
     }
 }
 

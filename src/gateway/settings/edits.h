@@ -20,13 +20,13 @@ struct option_edits {
     bool are_noted;
     uint64_t known_from_ms; /* Starts before this time have noted nothing; 0 if there were none. */
     uint32_t count;
-    struct option_edit all[OPTION_EDITS_MAX]; /* Any other option has always had its default. */
+    struct option_edit all[OPTION_EDITS_MAX]; /* No other option has ever been given. */
     /* These two are the time of this start by both clocks, and are not stored. */
     uint64_t wall_ms;
     int64_t monotonic_ms;
 };
 
-/* Notes the options of this start. In `given`, max_clients is 0 unless an option names it. */
+/* Notes the options of this start. Only those count that have their bit in given->given. */
 void option_edits_note(struct option_edits *edits,
                        const struct settings *given,
                        bool is_first_start,

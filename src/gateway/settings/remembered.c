@@ -6,6 +6,8 @@
 #include "security/audit/log.h"
 
 #define TEXT_BYTES_MAX 128u
+/* No setting takes this value, so a new line in a file is an edit even if it has the default. */
+#define NOT_GIVEN (UINT64_C(1) << 63)
 
 static int64_t now_ms(const struct remembered *m)
 {
@@ -26,9 +28,7 @@ static struct option_edit last_edit(const struct option_edits *edits, const stru
             return edits->all[i];
         }
     }
-    struct settings defaults = SETTINGS_DEFAULT;
-    defaults.max_clients = 0;
-    return (struct option_edit){.value = value_in(&defaults, s)};
+    return (struct option_edit){.value = NOT_GIVEN};
 }
 
 void option_edits_note(struct option_edits *edits,
@@ -48,9 +48,11 @@ void option_edits_note(struct option_edits *edits,
         }
         struct option_edit edit = last_edit(edits, s);
         ensure(strlen(s->name) < sizeof edit.name && next.count < OPTION_EDITS_MAX);
-        if (edit.value != value_in(given, s)) {
+        bool is_given = (given->given & SETTINGS_BIT(s->offset)) != 0;
+        uint64_t value = is_given ? value_in(given, s) : NOT_GIVEN;
+        if (edit.value != value) {
             (void)snprintf(edit.name, sizeof edit.name, "%s", s->name);
-            edit.value = value_in(given, s);
+            edit.value = value;
             edit.edited_ms = edits->are_noted ? next.wall_ms : 0;
         }
         if (edit.name[0] != '\0') {

@@ -238,6 +238,11 @@ bool configuration_load(struct configuration *c, int arg_count, char **args)
     if (sources_have_failed(c->sources)) {
         return false;
     }
+    for (const struct setting *s = setting_table; s->name != NULL; s++) {
+        if (s->change == SETTING_LIVE && sources_source_of(c->sources, s->name) != SOURCE_DEFAULT) {
+            c->settings.given |= SETTINGS_BIT(s->offset); /* Some settings are options too. */
+        }
+    }
     struct error error;
     enum status s = configuration_is_new(c) ? options_check_founder(o, &error) : STATUS_OK;
     s = s == STATUS_OK ? count_siblings(c, &error) : s;

@@ -158,9 +158,6 @@ static struct node_options node_options_of(const struct configuration *c, const 
         .maxmemory = c->maxmemory,
         .maxmemory_binary = options->maxmemory_binary,
         .is_maxmemory_flag = c->is_maxmemory_flag,
-        .is_max_clients_given = sources_source_of(c->sources, "maxclients") != SOURCE_DEFAULT,
-        .is_script_time_given =
-            sources_source_of(c->sources, "busy-reply-threshold") != SOURCE_DEFAULT,
         .config_file = c->file,
         .open_engine = is_mem ? open_mem : NULL,
         .is_store_volatile = is_mem,

@@ -151,6 +151,18 @@ def test_an_edit_to_the_default_wins_until_the_next_config_set() -> None:
     cluster.roll(defaults, "on the nodes that see the edit only now", slice(1, None))
 
 
+@long(*SOURCES, "src/program/main/configuration.c")
+def test_a_new_line_with_the_default_is_an_edit() -> None:
+    names = [EVENTS, "timeout", "slowlog-max-len", "client-order", "maxmemory", "maxmemory-policy"]
+    cluster = Configured({})
+    defaults = {name: shown(cluster.nodes[0])[name] for name in names}
+    config_set(cluster.nodes[1], values(SET, names))
+    cluster.edit(defaults)
+    cluster.roll(defaults, "after the edit")
+    config_set(cluster.nodes[1], values(SET, names))
+    cluster.roll(values(SET, names), "after a later CONFIG SET and a restart", slice(1))
+
+
 @long(*SOURCES)
 def test_a_default_that_follows_from_another_option_is_no_edit() -> None:
     changed = values(SET, ["maxclients", "lua-time-limit"])
