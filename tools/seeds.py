@@ -23,7 +23,7 @@ PAIR_RUNS_MIN = 5
 LAST_RELEASE_SHARE_MIN = 0.4  # Half of the upgrades begin there, but for chance.
 EXCUSED_SHARE_MAX = 0.05
 ROWS_OF_A_TEST = 4
-RELEASED = released_in((ROOT / HEADER).read_text())
+RECIPES_OF_A_FOLDER = 2
 RARE_POINTS = ROOT / "tests/rare_points.txt"
 # A swarm must raise the counters of these. Unit tests see to the others (reference/holds.py).
 HOLDS = set(
@@ -34,6 +34,10 @@ HOLDS = set(
 
 def names_in(table: str) -> list[str]:
     return re.findall(r"^[A-Z]+\(\w+, (\w+),", (ROOT / table).read_text(), re.M)
+
+
+def releases() -> list[int]:
+    return released_in((ROOT / HEADER).read_text())
 
 
 def rows() -> list[str]:
@@ -80,6 +84,21 @@ def each_row(build: str) -> list[Part]:
 def each_plan(build: str) -> list[Part]:
     plans = names_in("sim/plans/plans.def")
     return [part(build, range(1, 2), "--only", "none", "--plan", plan) for plan in plans]
+
+
+def of_folder(folder: str) -> list[Part]:
+    """Returns runs with the rows or plans that catch most of a folder's planted defects."""
+    texts = (path.read_text() for path in sorted(ROOT.glob("tests/mutants/*.mutant")))
+    recipes = collections.Counter(
+        re.sub(r" --(from|count) \d+", "", options)
+        for text in texts
+        if text.startswith(f"file: {folder}/")
+        for options in re.findall(r"(?m)^catch: sim( .*)", text)
+    )
+    return [
+        part(FAST, range(1, 2), "--plan", "swarm", "--only", "none", *options.split())
+        for options, _ in recipes.most_common(RECIPES_OF_A_FOLDER)
+    ]
 
 
 def of_tier(tier: str) -> list[Part]:
@@ -137,9 +156,10 @@ def pairs(runs: list[Run]) -> Verdict:
 
 def upgrades(runs: list[Run]) -> Verdict:
     levels = collections.Counter(int(run["older"]) for run in runs if "older" in run)
-    counts = ", ".join(f"{levels[level]} from level {level}" for level in RELEASED)
-    has_all = all(levels[level] for level in RELEASED)
-    is_good = has_all and levels[RELEASED[-1]] >= LAST_RELEASE_SHARE_MIN * levels.total()
+    released = releases()
+    counts = ", ".join(f"{levels[level]} from level {level}" for level in released)
+    has_all = all(levels[level] for level in released)
+    is_good = has_all and levels[released[-1]] >= LAST_RELEASE_SHARE_MIN * levels.total()
     return verdict_of(f"sim: upgrades: {counts}", is_good)
 
 

@@ -160,6 +160,13 @@ def sim(tier: str) -> Iterator[Suite]:
     yield simulated(seeds.of_tier(tier))
 
 
+def sim_for(file: str) -> Suite:
+    folder = os.path.dirname(file)
+    if parts := seeds.of_folder(folder):
+        return replace(simulated(parts), sources=[f"{folder}/"])
+    return simulated(seeds.of_tier("quick"))
+
+
 def scale() -> Suite:
     part = Part("sim with 256 nodes", [f"{seeds.FAST}/dougong-scale", "64", "256"], shown="^nodes=")
     return single(

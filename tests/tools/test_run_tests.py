@@ -187,7 +187,9 @@ def test_a_signal_ends_the_parts_and_removes_their_folders():
 
 
 def test_each_demand_on_a_swarm_can_fail():
-    def failures(*more, rows=seeds.rows(), levels=seeds.RELEASED + seeds.RELEASED[-1:] * 2):
+    released = seeds.releases()
+
+    def failures(*more, rows=seeds.rows(), levels=released + released[-1:] * 2):
         lines = [
             f"ok seed={seed} active={','.join(rows)} older={level} hash=a"
             for seed, level in enumerate(levels)
@@ -198,8 +200,8 @@ def test_each_demand_on_a_swarm_can_fail():
 
     check_eq(failures(), 0, "a swarm that has it all")
     check_eq(failures(rows=seeds.rows()[1:]), 1, "a row that meets no other")
-    check_eq(failures(levels=seeds.RELEASED * 2), 1, "few upgrades from the last release")
-    check_eq(failures(levels=seeds.RELEASED[-1:] * 6), 1, "none from the others")
+    check_eq(failures(levels=released * 2), 1, "few upgrades from the last release")
+    check_eq(failures(levels=released[-1:] * 6), 1, "none from the others")
     check_eq(failures("ok seed=9 active=none hash=a", "ok seed=9 active=none hash=b"), 1, "traces")
     for line in ["faults: kill=3 rot=0", "not reached: a new point", "excused ms: waits=1"]:
         check_eq(failures(line), 1, line)
