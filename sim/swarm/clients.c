@@ -80,7 +80,7 @@ void row_large(struct plan *plan, struct prng *p)
     o->disk_bytes += 1024 * MIB;
     o->snapshot_rate += 8 * MIB;
     /* That check needs another group for its small writes, and nodes that take such a value. */
-    plan->has_heavy = prng_chance(p, 500) && o->groups > 1 && o->election_timeout_ms == 0 &&
+    plan->has_heavy = prng_chance(p, 900) && o->groups > 1 && o->election_timeout_ms == 0 &&
                       o->request_timeout_ms == 0 && plan_crowd(plan) <= 2 &&
                       !plan_has(plan, WITH(LITTLE_MEMORY) | WITH(SPLITS) | WITH(MEMBERS));
 }
