@@ -142,12 +142,10 @@ static void take_freeing(struct disk_filler *g, struct bytes error)
 
 static void take_waiting(struct disk_filler *g, bool is_ok)
 {
-    if (is_ok) {
+    bool is_late = g->world->now_us - g->since_us > world_paced(g->world, PATIENCE_US);
+    if (is_ok || (is_late && has_no_room(g))) {
         finish(g);
-    } else if (g->world->now_us - g->since_us > world_paced(g->world, PATIENCE_US) &&
-               has_no_room(g)) {
-        finish(g);
-    } else if (g->world->now_us - g->since_us > world_paced(g->world, PATIENCE_US)) {
+    } else if (is_late) {
         world_fail(g->world, "all was deleted, and disks stay full");
     } else {
         world_schedule(g->world, RETRY_US, fire_ask, g, NULL, 0);

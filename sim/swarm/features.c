@@ -16,7 +16,7 @@ void row_long(struct plan *plan, struct prng *p)
     plan->env.store_write_back_rows = prng_between(p, 1, 32);
     plan->network.short_write_per_mille = (unsigned)prng_below(p, 300);
     plan->network.tiny_chunk_per_mille = (unsigned)prng_below(p, 60 / plan_crowd(plan));
- plan->network.whole_per_mille = plan_crowd(plan) > 2 ? 700 : 0;
+    plan->network.whole_per_mille = plan_crowd(plan) > 2 ? 700 : 0;
 }
 
 void row_members(struct plan *plan, struct prng *p)

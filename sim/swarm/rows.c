@@ -6,7 +6,7 @@
 #include "base/level.h"
 #include "sim/plans/plan.h"
 
-#define each_row(i, set)                                                                           \
+#define rows_each(i, set)                                                                          \
     for (unsigned i = 0; (i) < ROW_COUNT; (i)++)                                                   \
         if (((set) >> (i)&1) != 0)
 
@@ -37,7 +37,7 @@ static const struct {
 uint64_t rows_of_kind(enum swarm_kind kind)
 {
     uint64_t set = 0;
-    each_row(i, ROWS_ALL) {
+    rows_each(i, ROWS_ALL) {
         set |= (uint64_t)(rows[i].kind == kind) << i;
     }
     return set;
@@ -56,7 +56,7 @@ const char *rows_conflict(uint64_t set)
 unsigned rows_level(uint64_t set)
 {
     unsigned level = 0;
-    each_row(i, set) {
+    rows_each(i, set) {
         level = MAX(level, rows[i].level);
     }
     return level;
@@ -74,13 +74,13 @@ uint64_t rows_draw(uint64_t seed, uint64_t demanded, uint64_t allowed)
     struct prng p = seed_stream(seed, "density");
     unsigned density = densities[prng_below(&p, COUNT_OF(densities))];
     uint64_t ranks[ROW_COUNT] = {0};
-    each_row(i, allowed) {
+    rows_each(i, allowed) {
         p = seed_stream(seed, rows[i].name);
         ranks[i] = prng_below(&p, 100 * 1000) / rows[i].per_mille;
     }
     uint64_t set = demanded;
     for (unsigned rank = 0; rank < density; rank++) {
-        each_row(i, allowed) {
+        rows_each(i, allowed) {
             uint64_t more = set | UINT64_C(1) << i;
             set = ranks[i] == rank && rows_conflict(more) == NULL ? more : set;
         }
@@ -90,7 +90,7 @@ uint64_t rows_draw(uint64_t seed, uint64_t demanded, uint64_t allowed)
 
 void rows_apply(struct plan *plan, uint64_t seed)
 {
-    each_row(i, plan->rows) {
+    rows_each(i, plan->rows) {
         struct prng p = seed_stream(~seed, rows[i].name);
         rows[i].apply(plan, &p);
     }
@@ -101,7 +101,7 @@ bool rows_parse(const char *text, uint64_t *set)
     for (;; text++) {
         struct bytes name = bytes_of(text, strcspn(text, ","));
         uint64_t found = 0;
-        each_row(i, ROWS_ALL) {
+        rows_each(i, ROWS_ALL) {
             found |= (uint64_t)bytes_equal_text(name, rows[i].name) << i;
         }
         if (found == 0 && !bytes_equal_text(name, "none")) {
@@ -118,7 +118,7 @@ bool rows_parse(const char *text, uint64_t *set)
 void rows_print(const char *before, uint64_t set)
 {
     (void)printf("%s%s", before, set == 0 ? "none" : "");
-    each_row(i, set) {
+    rows_each(i, set) {
         (void)printf("%s%s", rows[i].name, set >> i > 1 ? "," : "");
     }
 }
