@@ -1,6 +1,7 @@
 /* One client treats its session and its connections as ZooKeeper's own library does. */
 #include <inttypes.h>
 
+#include "base/level.h"
 #include "sim/clients/znodes/znodes.h"
 
 #define PIPELINE_MAX 6u
@@ -321,6 +322,10 @@ static void close_and_hang_up(struct znodes_client *c)
     flush(k);
     c->close =
         (struct znodes_close){k->talk, k->conn, k->machine, k->boot, k->sent_bytes, now_us(c)};
+    /* Below this level, a close is lost if the node ends the connection before it (ZK-27). */
+    if (!sim_env_has_level(k->machine, LEVEL_SESSION_USERS)) {
+        c->close.talk = NULL;
+    }
     if (prng_chance(&c->author.prng, 600)) {
         die(c);
     } else {
@@ -335,7 +340,7 @@ void znodes_client_check_close(struct znodes_client *c)
     const struct zk_talk *t = close->talk;
     if (t == NULL || t->session->ended_us != 0 || t->session->talk != t ||
         close->machine->boot != close->boot || !sim_env_is_running(close->machine) ||
-        sim_env_is_away(close->machine) || close->machine->options.older_build_per_mille > 0) {
+        sim_env_is_away(close->machine)) {
         close->talk = NULL;
     } else if (sim_conn_read_bytes(close->conn) < close->sent_bytes) {
         close->unread_us = now_us(c);
