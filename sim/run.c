@@ -349,6 +349,21 @@ static void expect(struct run *r,
     }
 }
 
+/*
+ * Clients may write as fast as a new replica applies. They are slowed down only when it has not
+ * gained on them for 20 s (SNAP-9), so there is no fixed time to catch up. But it must keep
+ * gaining.
+ */
+static void expect_copies(struct run *r, condition_fn is_true, const char *else_failure)
+{
+    uint64_t before = UINT64_MAX;
+    while (!run_until_true(r, is_true, REPAIR_PATIENCE_US) && is_running(r) &&
+           watch_spool_bytes(&r->watch) > 0 && watch_spool_bytes(&r->watch) < before) {
+        before = watch_spool_bytes(&r->watch);
+    }
+    expect(r, is_true, 0, else_failure);
+}
+
 /* Checks that rebuilt replicas count fully: the cluster must survive the loss of any one node. */
 static void spare_one(struct run *r)
 {
@@ -451,14 +466,14 @@ static void heal(struct run *r)
     run_for(r, world_paced(&r->world, CALM_US));
     expect(r, is_refused, REFUSE_PATIENCE_US, "an emptied node did not refuse to go on");
     expect(r, has_operations, OPERATIONS_PATIENCE_US, "clients got too few answers");
-    expect(r, is_admin_done, REPAIR_PATIENCE_US, "the changes of members do not come to an end");
+    expect_copies(r, is_admin_done, "the changes of members do not come to an end");
     scrub(r);
     if (plan_has(&r->plan, WITH(ROT)) && r->world.fault_count[SIM_FAULT_REBUILD] > 0) {
         spare_one(r);
     }
     upgrade(r);
     split_at_last(r);
-    expect(r, is_placed, REPAIR_PATIENCE_US, "the replicas do not become as the map wishes");
+    expect_copies(r, is_placed, "the replicas do not become as the map wishes");
     expect(r, are_backups_idle, REPAIR_PATIENCE_US, "no backup succeeds after healing");
     clients_end(r, CLIENTS_END_WHEN_HEALED);
     expect(r, is_idle, ANSWER_PATIENCE_US, "clients still wait for answers after healing");

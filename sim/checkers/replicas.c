@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "node/node_internal.h"
 #include "sim/checkers/excuses.h"
 #include "sim/checkers/tally.h"
 
@@ -605,6 +606,18 @@ bool watch_has_chores(const struct watch *w)
         }
     }
     return false;
+}
+
+uint64_t watch_spool_bytes(const struct watch *w)
+{
+    uint64_t bytes = 0;
+    for (unsigned i = 0; i < w->network->machine_count; i++) {
+        const struct sim_env *e = w->network->machines[i];
+        if (sim_env_is_running(e) && e->node->snapshots != NULL) {
+            bytes += snapshots_spool_bytes(e->node->snapshots);
+        }
+    }
+    return bytes;
 }
 
 static void note_estimate(void *ctx, const struct coverage_point *point)
