@@ -79,12 +79,13 @@ void run_joins(struct run *r)
             world_fail(world, "a new replica does not catch up");
         }
     }
-    if (r->watch.snapshots == snapshots) {
-        world_fail(world, "too little happened: the new replica needs no snapshot");
-    }
     joiner->disk_bytes_per_s = 0;
     /* The asker's timers must fire before it is freed. */
     run_for(r, world_paced(&r->world, PATIENCE_US));
+    /* The watch looks only at intervals, so it may not have seen the snapshot by the loop's end. */
+    if (!world->is_failed && r->watch.snapshots == snapshots) {
+        world_fail(world, "too little happened: the new replica needs no snapshot");
+    }
     if (!w.asker.is_busy) {
         asker_hang_up(&w.asker);
     }
