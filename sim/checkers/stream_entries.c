@@ -159,6 +159,12 @@ static uint64_t waited_until_us(const struct entries_read *r)
     return MIN(r->ended_us, r->over_us);
 }
 
+/* A read cannot sleep while the writes before it wait, as they do for a backup's cut. */
+static uint64_t waited_from_us(const struct entries_read *r)
+{
+    return r->turn_us != 0 ? r->turn_us : r->ended_us;
+}
+
 static uint64_t due_us_of(const struct entries_read *r)
 {
     return r->sent_us + r->timeout_ms * MS_US;
@@ -198,7 +204,7 @@ static void check_sleep(const struct stream_history *h,
                         const struct entries_read *r,
                         const struct added_entry *e)
 {
-    uint64_t from_us = MAX(e->seen_us, r->sent_us);
+    uint64_t from_us = MAX(e->seen_us, waited_from_us(r));
     uint64_t to_us = MIN(waited_until_us(r), e->trimmable_us);
     if (r->group != STREAM_NO_GROUP) {
         to_us = MIN(to_us, e->deliveries[r->group].given_us);
@@ -235,7 +241,7 @@ static void check_read(const struct stream_history *h,
         fail_read(h, r, "is told nil before its time is up");
     }
     /* The time runs from when the gateway reads the command, which a fault may delay. */
-    uint64_t read_us = fault_free_for(fault_free, r->sent_us, 0);
+    uint64_t read_us = fault_free_for(fault_free, waited_from_us(r), 0);
     if (r->timeout_ms > 0 && read_us != UINT64_MAX &&
         fault_free_for(fault_free, read_us + r->timeout_ms * MS_US, WAKE_US) < waited_until_us(r)) {
         fail_read(h, r, "sleeps on after its time is up");

@@ -41,6 +41,7 @@ struct added_entry {
 /* Describes a call of XREAD, or of XREADGROUP with `>`, for one of its keys. */
 struct entries_read {
     uint64_t sent_us;
+    uint64_t turn_us; /* when the commands before it in its pipeline were answered, or 0 */
     uint64_t ended_us;
     uint64_t over_us; /* when its node saw the connection end, or died unnoticed */
     uint64_t after;   /* the id that XREAD names, or STREAM_DOLLAR */

@@ -152,6 +152,9 @@ static void on_read(void *owner, struct bytes bytes)
         }
         rest = bytes_of(rest.data + size, rest.size - size);
     }
+    if (count + 1 >= a->count && a->last_turn_us == 0) {
+        a->last_turn_us = a->workload->world->now_us;
+    }
     if (count > a->count) {
         asker_fail(a, "a reply comes unasked");
     } else if (a->is_busy && count == a->count && rest.size == 0) {
@@ -190,6 +193,7 @@ static void on_connected(void *owner)
     char asked[SHOWN_BYTES_MAX + 1];
     a->is_connected = true;
     a->sent_us = a->workload->world->now_us;
+    a->last_turn_us = a->count == 1 ? a->sent_us : 0;
     a->sent_on = a->conn;
     a->boot = a->workload->network->machines[a->node]->boot;
     world_trace(a->workload->world,

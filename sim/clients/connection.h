@@ -15,6 +15,7 @@ struct asker {
     bool is_patient;                /* It does not give up any more. */
     unsigned node;                  /* It stays the same as long as replies come. */
     uint64_t sent_us;               /* when the last batch left */
+    uint64_t last_turn_us;          /* when all its commands but the last were answered, or 0 */
     uint64_t boot;                  /* that of the machine, at that time */
     const struct sim_conn *sent_on; /* its connection, which may have ended */
     /* private */

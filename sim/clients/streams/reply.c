@@ -152,6 +152,7 @@ static void hear_read(struct stream_client *c, bool is_told, struct bytes *rest)
         r->group = b->group;
         r->consumer = c->number;
         r->sent_us = c->asker.sent_us;
+        r->turn_us = c->asker.last_turn_us;
         r->ended_us = s->history.world->now_us;
         r->over_us = sim_conn_over_us(c->asker.sent_on);
         r->is_told = is_told;
