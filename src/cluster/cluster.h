@@ -483,6 +483,8 @@ void cluster_time_flush(struct cluster *c);
 uint64_t cluster_lead_pace_us(const struct cluster *c);
 /* Returns true if this node leads a group, or knows no leader of it, while another could lead. */
 bool cluster_lead_awaits_heirs(const struct cluster *c);
+/* Returns true if this node stops, and so does the one to which it has handed the group over. */
+bool cluster_heir_stops(const struct cluster *c, uint32_t group);
 /* Returns true if this node and those connected to it are a majority of the group's voters. */
 bool cluster_reaches_majority(const struct cluster *c, uint32_t group);
 

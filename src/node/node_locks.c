@@ -118,7 +118,10 @@ void node_lock_notice(void *owner, uint32_t group, const struct lock_notice *not
 void node_leases_passed(void *owner, uint32_t group, uint64_t term, struct bytes stubs)
 {
     const struct node *node = owner;
-    locker_pass_times(node->locker, group, term, stubs);
+    /* An heir that stops too may have closed by then, and this node's stop would wait in vain. */
+    if (!cluster_heir_stops(&node->cluster, group)) {
+        locker_pass_times(node->locker, group, term, stubs);
+    }
 }
 
 bool node_expects_locks(void *owner)

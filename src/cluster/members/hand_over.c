@@ -331,6 +331,12 @@ bool cluster_lead_awaits_heirs(const struct cluster *c)
     return false;
 }
 
+bool cluster_heir_stops(const struct cluster *c, uint32_t group)
+{
+    uint64_t heir = c->seats[group].heir;
+    return cluster_is_stopping(c) && heir != 0 && c->facts[replica_node(heir) - 1].said.is_stopping;
+}
+
 /* A transfer that began before the news of the stop may have that node as its target. */
 bool cluster_lead_needs(const struct cluster *c, uint32_t number)
 {
