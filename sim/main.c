@@ -9,6 +9,7 @@
 #include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/assert.h"
@@ -182,6 +183,9 @@ static void print_result(const struct recipe *recipe, const struct run_result *r
 
 /* ---- shrinking ------------------------------------------------------------------------------- */
 
+/* A long seed with many rows would take a quarter of an hour out of a suite. */
+#define SUITE_SHRINK_SECONDS 30
+
 static const char *next_letter(const char *text)
 {
     while (*text != '\0' && !isalpha((unsigned char)*text)) {
@@ -203,10 +207,15 @@ static bool is_same_failure(const char *a, const char *b)
 }
 
 /* Drops one row after the other while the seed fails alike, until each that is left is needed. */
-static void shrink(struct recipe recipe, const char *failure)
+static void shrink(struct recipe recipe, const char *failure, bool has_deadline)
 {
     struct coverage coverage = shared->coverage;
+    time_t deadline = time(NULL) + SUITE_SHRINK_SECONDS;
     for (unsigned i = 0, kept = 0; kept < ROW_COUNT; i = (i + 1) % ROW_COUNT, kept++) {
+        if (has_deadline && time(NULL) >= deadline) {
+            (void)printf("    `dougong-sim run` without --trace may drop more of these rows\n");
+            break;
+        }
         struct recipe fewer = recipe;
         fewer.rows &= ~(UINT64_C(1) << i);
         fewer = plan_choose(&fewer, ROWS_ALL);
@@ -240,7 +249,7 @@ static int command_run(const struct arguments *a)
     struct run_result result = recipe.is_traced ? shared->result : run_apart(&recipe, true);
     print_result(&recipe, &result);
     if (result.is_failed && !recipe.is_traced) {
-        shrink(recipe, result.failure);
+        shrink(recipe, result.failure, false);
     }
     return result.is_failed ? 1 : 0;
 }
@@ -267,7 +276,7 @@ static int command_suite(struct arguments *a, bool has_only_hashes)
     if (!has_only_hashes) {
         coverage_print(&shared->coverage);
         if (failed > 0) {
-            shrink(first, of_first.failure);
+            shrink(first, of_first.failure, true);
         }
         (void)printf("%" PRIu64 " passed, %" PRIu64 " failed\n", a->count - failed, failed);
     }
