@@ -48,6 +48,9 @@ FUZZ_RUNS_OF = {
     "tls": 500,
     "zookeeper": 2000,
 }
+# Beside other parts a file of process tests takes several times as long as alone. So its watchdog
+# waits at least so many times its recorded duration, and still ends it before the runner does.
+WATCHDOG_FACTOR = schedule.HANG_FACTOR // 2
 # A planted defect hangs after so many times its estimate. One that is missed at first takes long.
 MUTANT_HANG_FACTOR = 200
 # These tests of crashes, damage and full disks run once more with encryption at rest.
@@ -207,6 +210,7 @@ def process(tier: str) -> Iterator[Suite]:
             shown=shown,
             guessed_seconds=GUESSED_SECONDS[tier],
         )
+        part.env["TEST_WATCHDOG"] = f"{WATCHDOG_FACTOR * schedule.recorded(part).seconds:.0f}"
         needs = "build-released" if tier == "long" and "binary_of" in source else ""
         modules = re.findall(r"(?m)^from ([\w.]+) ", source)
         imported = [f"tests/process/{module.replace('.', '/')}.py" for module in modules]

@@ -461,6 +461,7 @@ def give_up(what):
 
 def run(tests, seconds):
     """Runs the functions one after the other; ends the script with the closing line."""
+    seconds = max(seconds, int(os.environ.get("TEST_WATCHDOG", 0)))
     watchdog = threading.Timer(seconds, give_up, [f"not done within {seconds} s"])
     watchdog.daemon = True
     watchdog.start()
