@@ -73,6 +73,13 @@ int children_reap(struct children *c, int *out_status)
 }
 
 /* This is safe because a pid is not reused before its child is reaped. */
+/* A node that has not begun to serve has no handlers yet, so the signal itself ends it. */
+bool children_is_clean_end(int status)
+{
+    return WIFSIGNALED(status) ? WTERMSIG(status) == SIGTERM || WTERMSIG(status) == SIGINT
+                               : WEXITSTATUS(status) == 0;
+}
+
 void children_signal(const struct children *c, int signal_number)
 {
     for (uint32_t i = 0; i < LIMIT_SIBLINGS; i++) {

@@ -6,6 +6,7 @@
 #define MAIN_CHILDREN_H
 
 #include <signal.h>
+#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 
@@ -25,6 +26,8 @@ int children_next_signal(const struct children *c, unsigned timeout_ms);
 pid_t children_fork(struct children *c, uint32_t index);
 /* Returns the index of a child that has ended, or -1. The status is that of waitpid. */
 int children_reap(struct children *c, int *out_status);
+/* Returns whether a node with that status has stopped as it was asked to. */
+bool children_is_clean_end(int status);
 void children_signal(const struct children *c, int signal_number);
 uint32_t children_count(const struct children *c);
 

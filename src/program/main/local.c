@@ -386,7 +386,7 @@ static void note_end(struct local *l, const struct local_node *n, int status, bo
 {
     bool is_killed = WIFSIGNALED(status);
     int code = is_killed ? WTERMSIG(status) : WEXITSTATUS(status);
-    if (is_stopping && !is_killed && code == EXIT_SUCCESS) {
+    if (is_stopping && children_is_clean_end(status)) {
         return;
     }
     l->has_failed = true;

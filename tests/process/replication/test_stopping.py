@@ -6,13 +6,15 @@ simulator's plan `restarts` measures the pauses.
 """
 
 import signal
+import subprocess
 import time
 from pathlib import Path
 
 import helpers  # noqa: F401
 from certificates import node_files
 from cluster import Cluster, Node, as_dict
-from lib import Client, Server, check, check_eq, free_port, run, wait_until
+from lib import BINARY, Client, Server, check, check_eq, free_port, free_ports, run, temp_dir
+from lib import wait_until
 from logins import CLOSED, ask, hear, say, tell
 
 WATCHDOG_SECONDS = 200
@@ -193,6 +195,18 @@ def test_sighup_ends_no_node_that_waits_to_join() -> None:
     wait_until(lambda: "join" in node.said(), SECONDS, "the node asks to join")
     node.process.send_signal(signal.SIGHUP)
     check_eq(node.stop(), 0, "exit status")
+
+
+def test_local_stops_cleanly_while_its_nodes_start() -> None:
+    data = temp_dir()
+    words = [BINARY, "local", "--data", data, "--port", str(free_ports(3))]
+    with subprocess.Popen(words, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as local:
+        try:
+            wait_until(lambda: Path(data, "1.log").exists(), SECONDS, "a node begins")
+        finally:
+            local.terminate()
+        complaint = local.communicate(timeout=SECONDS)[1]
+    check_eq((local.returncode, complaint), (0, b""), "exit status and complaint")
 
 
 if __name__ == "__main__":

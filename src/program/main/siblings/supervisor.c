@@ -162,9 +162,7 @@ static void note_end(struct supervisor *s, uint32_t index, int status)
 {
     bool is_killed = WIFSIGNALED(status);
     int code = is_killed ? WTERMSIG(status) : WEXITSTATUS(status);
-    /* A node that has not begun to serve has no handlers yet. */
-    bool is_clean = is_killed ? code == SIGTERM || code == SIGINT : code == EXIT_SUCCESS;
-    if (is_clean) {
+    if (children_is_clean_end(status)) {
         end_with(s, index, FATE_PAUSES);
     } else if (!is_killed && code == UV_HALT_EXIT_STATUS) {
         end_with(s, index, FATE_HALTED);
