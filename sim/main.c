@@ -183,7 +183,7 @@ static void print_result(const struct recipe *recipe, const struct run_result *r
 
 /* ---- shrinking ------------------------------------------------------------------------------- */
 
-/* A long seed with many rows would take a quarter of an hour out of a suite. */
+/* Shrinking a long seed with many rows can take minutes, so no run begins after this time. */
 #define SUITE_SHRINK_SECONDS 30
 
 static const char *next_letter(const char *text)

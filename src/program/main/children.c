@@ -72,7 +72,6 @@ int children_reap(struct children *c, int *out_status)
     return -1;
 }
 
-/* This is safe because a pid is not reused before its child is reaped. */
 /* A node that has not begun to serve has no handlers yet, so the signal itself ends it. */
 bool children_is_clean_end(int status)
 {
@@ -80,6 +79,7 @@ bool children_is_clean_end(int status)
                                : WEXITSTATUS(status) == 0;
 }
 
+/* This is safe because a pid is not reused before its child is reaped. */
 void children_signal(const struct children *c, int signal_number)
 {
     for (uint32_t i = 0; i < LIMIT_SIBLINGS; i++) {
