@@ -1,8 +1,9 @@
 """The task of Celery for test_restarts.py. REDIS_URL names the broker."""
 
 import os
+from collections.abc import Iterator
 
-from celery import Celery
+from celery import Celery, signals
 
 app = Celery("queue_celery", broker=os.environ["REDIS_URL"])
 # The worker's own node may be down while it runs a task, so a task leaves its mark in a file.
@@ -13,3 +14,17 @@ DONE = os.environ["DONE_FILE"]
 def note(number: int) -> None:
     with open(DONE, "a") as done:
         done.write(f"{number}\n")
+
+
+class Callbacks(set):
+    """A loop over these goes over a copy."""
+
+    def __iter__(self) -> Iterator[object]:
+        return iter(list(super().__iter__()))
+
+
+@signals.worker_ready.connect
+def survive_reconnections(sender, **_) -> None:
+    """Debian's kombu 5.2 removes a closed connection's callback from a set while it loops over that
+    set, which ends the worker. It does so with Redis too. Later versions loop over a copy."""
+    sender.hub.on_tick = Callbacks(sender.hub.on_tick)
