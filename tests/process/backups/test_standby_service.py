@@ -176,12 +176,14 @@ def test_a_node_without_copies_knows_its_role() -> None:
 
 @long(*SOURCES)
 def test_a_rescue_names_copies_of_different_moments() -> None:
+    """A node may serve a moment that its own log lacks, so each waits for one moment more."""
     source, cluster = Source(Members(1, 1)), empty(5, 16)
     early, late = cluster.nodes[:2]
     with source.followed(), standby(late, source.folder):
         for node in early, late:
-            source.do(f"SET a {node.number}")
-            wait_reply(node, "GET a", b"%d" % node.number)
+            for value in f"{node.number}a", f"{node.number}b":
+                source.do(f"SET a {value}")
+                wait_reply(node, "GET a", value.encode())
             node.kill()
     check_says(rescue(Path(temp_dir(), "rescued"), early, late), "not of one moment", "slots 0-")
 
