@@ -650,7 +650,10 @@ static void on_failed(struct peer_conn *c, enum peer_failure failure, const char
     if (peer != NULL && peer->dial == c) {
         peer->dial = NULL;
         peer->is_mute = failure == PEER_FAILURE_MUTE;
-        peer->said = peer->says;
+        /* If a plain dial follows, that one brings the answer to this call. */
+        if (!peer->is_mute || tls_cluster(p->options.tls) != TLS_OPTIONAL) {
+            peer->said = peer->says;
+        }
         peer->says = PEER_FOUNDING_NONE;
         note_answer(peer);
         dial_later(peer);

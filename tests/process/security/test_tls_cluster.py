@@ -9,7 +9,7 @@ from pathlib import Path
 import helpers  # noqa: F401
 from certificates import HOST, TlsNode, await_line, client_files, log_of, must, node_files, path
 from cluster import Cluster, Node
-from lib import BINARY, PEER_DISTANCE, Server, check, check_eq, run, wait_until
+from lib import BINARY, PEER_DISTANCE, Server, check, check_eq, long, run, wait_until
 
 WATCHDOG_SECONDS = 200
 REQUIRED = ["--tls-cluster", "yes"]
@@ -86,6 +86,13 @@ def test_a_cluster_switches_without_restarts() -> None:
             check_eq(change(node, *words), "OK", "CONFIG SET")
     wait_until(lambda: not links(cluster) & plain, 10, "the plain connection ends")
     cluster.wait_ready()
+
+
+@long("src/replication/peer/", "src/cluster/members/auto_join.c")
+def test_founders_with_and_without_tls_join_by_themselves() -> None:
+    cluster = Cluster(groups=1, more=["--auto-join"])
+    cluster.nodes[2].more = ["--tls-cluster", "optional", *node_files()]
+    cluster.start()
 
 
 def test_a_founder_for_another_host_is_refused_both_ways() -> None:
