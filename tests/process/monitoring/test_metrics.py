@@ -4,6 +4,7 @@
 import json
 import re
 import ssl
+import subprocess
 import time
 from http.client import HTTPConnection
 from pathlib import Path
@@ -202,7 +203,9 @@ def test_only_a_good_backup_is_remembered_by_all_nodes():
 def test_each_rule_fires_for_its_cause_alone():
     cases = Path(__file__).with_name("alerts_test.yml")
     must("promtool", "check", "rules", RULES)
-    must("promtool", "test", "rules", cases)
+    # This computes for many seconds, so only the watchdog limits it.
+    done = subprocess.run(["promtool", "test", "rules", cases], capture_output=True, text=True)
+    check(done.returncode == 0, done.stdout + done.stderr)
     for alert in re.findall(r"alert: (\w+)", RULES.read_text()):
         check(alert in cases.read_text(), f"{alert} has no test")
         check(alert in ALERTS_PAGE.read_text(), f"{alert} is not in {ALERTS_PAGE.name}")
