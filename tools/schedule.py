@@ -82,7 +82,7 @@ def record(ran: list[tuple[Part, Verdict]]) -> None:
 
 def excerpt(lines: list[str], most: int) -> list[str]:
     """Returns the lines worth reading: no passes, and at most so many from the first failure on."""
-    lines = [line for line in lines if not line.startswith("ok ")]
+    lines = [line for line in lines if not line.startswith(("ok ", "not reached: "))]
     if len(lines) <= most:
         return lines
     failure = next((at for at, line in enumerate(lines) if line.startswith("FAIL")), 0)
