@@ -81,6 +81,25 @@ class Verdicts:
         return verdict is not None and (verdict.failed > 0 or not verdict.skips)
 
 
+class Seed:
+    """This number chooses all seeds and samples of a proof, and comes from the hash of its tree.
+    After a failure, later trees keep it until one is fit. Otherwise any edit would replace a failing
+    seed by another, and so pass for its mend."""
+
+    def __init__(self, folder: Path, tree: Tree) -> None:
+        self.journal = Journal(folder / "seeds.jsonl")
+        if tree.hash not in self.journal.rows:
+            self.journal.put(tree.hash, self.journal.rows.get("failed") or int(tree.hash[:7], 16))
+        self.number: int = self.journal.rows[tree.hash]
+
+    def note_failure(self) -> None:
+        self.journal.put("failed", self.number)
+
+    def note_fit(self) -> None:
+        if self.journal.rows.get("failed") == self.number:
+            self.journal.put("failed", None)
+
+
 @functools.cache
 def paths_of_tests() -> dict[str, str]:
     units = {suite.name.split()[1]: suite.path for suite in suites.unit("test")}

@@ -93,6 +93,15 @@ def test_a_failure_stays_and_so_do_the_lines_for_a_judge() -> None:
         tree.prove("UNFIT", "")
 
 
+def test_the_seeds_of_a_failure_stay_until_a_tree_is_fit() -> None:
+    tree = Checkout(tests=f"echo $SEED >>seeds; [ -e ../mend ] && {PASSES}")
+    for edit, word in ("a", "UNFIT"), ("b", "UNFIT"), ("mend", "FIT"), ("c", "FIT"):
+        tree.write(edit, edit)
+        tree.prove(word, "tests")
+    seeds = (tree.root / "build/seeds").read_text().split()
+    check_eq([seed == seeds[0] for seed in seeds], [True, True, True, False], "the same seeds")
+
+
 def test_a_build_and_a_skip_are_tried_again() -> None:
     tree = Checkout(tests=f"! mkdir tried || echo SKIPPED a: why; {PASSES}")
     tree.make = "false"
