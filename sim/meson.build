@@ -31,6 +31,7 @@ sim_lib = static_library(
         'client_kinds.c',
         'run.c',
         'run_seed.c',
+        'run_waits.c',
         'checkers/backup_image.c',
         'checkers/cycles.c',
         'checkers/evicted_lists.c',

@@ -39,43 +39,6 @@
 #define JUMPS_US (6 * SECOND_US)        /* Clocks that have jumped make it so much longer. */
 #define LEASES_PATIENCE_US (12 * SECOND_US)
 #define BOOT_GAP_US_MAX (500 * MS_US)
-#define EVENTS_MAX 20000000u
-
-/* ---- steps ----------------------------------------------------------------------------------- */
-
-static bool is_running(struct run *r)
-{
-    if (r->world.events > EVENTS_MAX) {
-        world_fail(&r->world, "more than %u events", EVENTS_MAX);
-    }
-    return !r->world.is_failed;
-}
-
-static void run_until(struct run *r, uint64_t until_us)
-{
-    while (is_running(r) && world_step(&r->world, until_us)) {
-        /* Each step fires one event. */
-    }
-}
-
-void run_for(struct run *r, uint64_t us)
-{
-    run_until(r, r->world.now_us + us);
-}
-
-typedef bool (*condition_fn)(const struct run *r);
-
-/* Returns false if the condition does not hold in that time, paced, or if the run has failed. */
-static bool run_until_true(struct run *r, condition_fn is_true, uint64_t patience_us)
-{
-    uint64_t until_us = r->world.now_us + world_paced(&r->world, patience_us);
-    while (is_running(r) && !is_true(r)) {
-        if (!world_step(&r->world, until_us)) {
-            return false;
-        }
-    }
-    return is_running(r);
-}
 
 /* ---- conditions ------------------------------------------------------------------------------ */
 
@@ -181,7 +144,7 @@ static bool settle(struct run *r)
     uint64_t chores_us = watch_has_chores(&r->watch) ? REPAIR_PATIENCE_US : 0;
     uint64_t until_us =
         r->world.now_us + world_paced(&r->world, ANSWER_PATIENCE_US + chores_us) + disk_filler_us;
-    while (is_running(r) && r->world.now_us < until_us) {
+    while (run_goes_on(r) && r->world.now_us < until_us) {
         if (watch_is_settled(&r->watch, r->plan.env.log_segments + LOG_SLACK)) {
             return true;
         }
@@ -285,7 +248,7 @@ void run_form(struct run *r)
     if (r->plan.is_hard_start) {
         return;
     }
-    if (!run_until_true(r, is_formed, FORM_PATIENCE_US) && is_running(r)) {
+    if (!run_until_true(r, is_formed, FORM_PATIENCE_US) && run_goes_on(r)) {
         watch_print(&r->watch, r->report);
         world_fail(&r->world, "the cluster was not formed in time");
     }
@@ -303,7 +266,7 @@ void run_form(struct run *r)
 static void upgrade_one(struct run *r, struct sim_env *e)
 {
     e->options.older_build_per_mille = 0;
-    if (is_running(r) && e->is_up && e->is_older) {
+    if (run_goes_on(r) && e->is_up && e->is_older) {
         sim_env_stop(e);
         run_for(r, SECOND_US);
     }
@@ -325,27 +288,16 @@ static void work(struct run *r)
     if (r->plan.kind == PLAN_CALM) {
         repeats_expect_none(&r->world, &before);
     }
-    for (unsigned i = 0; i < EXTENSIONS && is_running(r) && r->plan.kind == PLAN_SWARM; i++) {
+    for (unsigned i = 0; i < EXTENSIONS && run_goes_on(r) && r->plan.kind == PLAN_SWARM; i++) {
         r->active_rows |= coverage_active_rows(r);
         run_for(r, r->active_rows != r->plan.rows ? world_paced(&r->world, SECOND_US) : 0);
     }
     uint64_t until_us = r->world.now_us + world_paced(&r->world, EXTENSION_US);
-    while (is_running(r) && !has_trouble(r) && r->world.now_us < until_us) {
+    while (run_goes_on(r) && !has_trouble(r) && r->world.now_us < until_us) {
         if (r->watch.leader_changes == 0) {
             faults_force_leader_change(&r->faults);
         }
         (void)run_until_true(r, has_trouble, FORCE_GAP_US);
-    }
-}
-
-static void expect(struct run *r,
-                   condition_fn is_true,
-                   uint64_t patience_us,
-                   const char *else_failure)
-{
-    if (!run_until_true(r, is_true, patience_us) && is_running(r)) {
-        watch_print(&r->watch, r->report);
-        world_fail(&r->world, "%s", else_failure);
     }
 }
 
@@ -357,18 +309,29 @@ static void expect(struct run *r,
 static void expect_copies(struct run *r, condition_fn is_true, const char *else_failure)
 {
     uint64_t before = UINT64_MAX;
-    while (!run_until_true(r, is_true, REPAIR_PATIENCE_US) && is_running(r) &&
+    while (!run_until_true(r, is_true, REPAIR_PATIENCE_US) && run_goes_on(r) &&
            watch_spool_bytes(&r->watch) > 0 && watch_spool_bytes(&r->watch) < before) {
         before = watch_spool_bytes(&r->watch);
     }
-    expect(r, is_true, 0, else_failure);
+    run_expect(r, is_true, 0, else_failure);
+}
+
+/* Scripts that list keys take turns, and each locks one distant group after the other. */
+static void expect_answers(struct run *r)
+{
+    bool is_late = !run_until_true(r, is_idle, ANSWER_PATIENCE_US);
+    bool is_excused = excuse_if(EXCUSE_LOCKED_DATABASE, is_late && deals_are_listing(&r->deals));
+    run_expect(r,
+               is_idle,
+               is_excused ? ANSWER_PATIENCE_US : 0,
+               "clients still wait for answers after healing");
 }
 
 /* Checks that rebuilt replicas count fully: the cluster must survive the loss of any one node. */
 static void spare_one(struct run *r)
 {
     struct sim_env *e = &r->nodes[prng_below(&r->prng, r->plan.nodes)];
-    if (!is_running(r) || !e->is_up) {
+    if (!run_goes_on(r) || !e->is_up) {
         return;
     }
     uint64_t before = r->workload.operations;
@@ -376,15 +339,15 @@ static void spare_one(struct run *r)
     e->is_kept_down = true;
     sim_env_crash(e, SIM_CRASH_POWER_LOSS);
     uint64_t until_us = r->world.now_us + world_paced(&r->world, SPARE_US);
-    while (is_running(r) && r->world.now_us < until_us &&
+    while (run_goes_on(r) && r->world.now_us < until_us &&
            r->workload.operations < before + SPARE_OPERATIONS) {
         run_for(r, SECOND_US);
     }
-    if (is_running(r) && r->workload.operations < before + SPARE_OPERATIONS) {
+    if (run_goes_on(r) && r->workload.operations < before + SPARE_OPERATIONS) {
         world_fail(&r->world, "%s cannot be spared after a rebuild", e->name);
     }
     sim_env_release(e);
-    expect(r, is_all_up, ANSWER_PATIENCE_US, "a node does not come back");
+    run_expect(r, is_all_up, ANSWER_PATIENCE_US, "a node does not come back");
 }
 
 /*
@@ -393,24 +356,24 @@ static void spare_one(struct run *r)
  */
 static void scrub(struct run *r)
 {
-    expect(r, is_repaired, REPAIR_PATIENCE_US, "a rebuilt node does not catch up");
-    for (unsigned i = 0; is_cluster(r) && is_running(r) && i < r->plan.nodes; i++) {
+    run_expect(r, is_repaired, REPAIR_PATIENCE_US, "a rebuilt node does not catch up");
+    for (unsigned i = 0; is_cluster(r) && run_goes_on(r) && i < r->plan.nodes; i++) {
         sim_env_scrub(&r->nodes[i]);
-        expect(r, is_repaired, REPAIR_PATIENCE_US, "a scrubbed node does not catch up");
+        run_expect(r, is_repaired, REPAIR_PATIENCE_US, "a scrubbed node does not catch up");
     }
 }
 
 /* Upgrades the nodes that still run an older build, one at a time, while clients keep working. */
 static void upgrade(struct run *r)
 {
-    for (unsigned i = 0; is_running(r) && i < r->plan.nodes; i++) {
+    for (unsigned i = 0; run_goes_on(r) && i < r->plan.nodes; i++) {
         bool is_older = r->nodes[i].is_older;
         upgrade_one(r, &r->nodes[i]);
         if (is_older) {
-            expect(r, is_all_up, ANSWER_PATIENCE_US, "an upgraded node does not come back");
+            run_expect(r, is_all_up, ANSWER_PATIENCE_US, "an upgraded node does not come back");
         }
     }
-    expect(r, has_risen, ANSWER_PATIENCE_US, "the level does not rise after the last upgrade");
+    run_expect(r, has_risen, ANSWER_PATIENCE_US, "the level does not rise after the last upgrade");
 }
 
 static bool has_split(const struct run *r)
@@ -438,10 +401,13 @@ static void split_at_last(struct run *r)
         if (is_held_up) {
             workload_drain(&r->workload);
         }
-        expect(r, has_split, is_held_up ? REPAIR_PATIENCE_US : 0, "no group splits after healing");
+        run_expect(r,
+                   has_split,
+                   is_held_up ? REPAIR_PATIENCE_US : 0,
+                   "no group splits after healing");
         splitter_stop(&r->splitter);
     }
-    expect(r, is_splitter_idle, ANSWER_PATIENCE_US, "DOUGONG SPLIT is not answered");
+    run_expect(r, is_splitter_idle, ANSWER_PATIENCE_US, "DOUGONG SPLIT is not answered");
 }
 
 void run_end_faults(struct run *r)
@@ -457,15 +423,15 @@ static void heal(struct run *r)
     failover_stop(&r->failover);
     orphans_stop(&r->orphans);
     clients_end(r, CLIENTS_END_WITH_FAULTS);
-    expect(r, are_rounds_over, ROUND_PATIENCE_US, "a round of deaths did not end");
+    run_expect(r, are_rounds_over, ROUND_PATIENCE_US, "a round of deaths did not end");
     waiters_heal(&r->waiters);
     r->znodes.options.has_elections = false;
     run_end_faults(r);
     workload_expect_answers(&r->workload);
     workload_expect_space(&r->workload, SPACE_PATIENCE_US);
     run_for(r, world_paced(&r->world, CALM_US));
-    expect(r, is_refused, REFUSE_PATIENCE_US, "an emptied node did not refuse to go on");
-    expect(r, has_operations, OPERATIONS_PATIENCE_US, "clients got too few answers");
+    run_expect(r, is_refused, REFUSE_PATIENCE_US, "an emptied node did not refuse to go on");
+    run_expect(r, has_operations, OPERATIONS_PATIENCE_US, "clients got too few answers");
     expect_copies(r, is_admin_done, "the changes of members do not come to an end");
     scrub(r);
     if (plan_has(&r->plan, WITH(ROT)) && r->world.fault_count[SIM_FAULT_REBUILD] > 0) {
@@ -474,10 +440,10 @@ static void heal(struct run *r)
     upgrade(r);
     split_at_last(r);
     expect_copies(r, is_placed, "the replicas do not become as the map wishes");
-    expect(r, are_backups_idle, REPAIR_PATIENCE_US, "no backup succeeds after healing");
+    run_expect(r, are_backups_idle, REPAIR_PATIENCE_US, "no backup succeeds after healing");
     clients_end(r, CLIENTS_END_WHEN_HEALED);
-    expect(r, is_idle, ANSWER_PATIENCE_US, "clients still wait for answers after healing");
-    if (r->plan.cache.is_on && !r->plan.cache.has_story && is_running(r)) {
+    expect_answers(r);
+    if (r->plan.cache.is_on && !r->plan.cache.has_story && run_goes_on(r)) {
         run_evictions(r); /* The last waiters need writes. */
     }
     if (r->plan.kind == PLAN_SPREAD) {
@@ -485,12 +451,12 @@ static void heal(struct run *r)
     }
     run_for(r, world_paced(&r->world, CALM_US) - CALM_US + TTL_US);
     clients_end(r, CLIENTS_END_AFTER_WRITERS);
-    expect(r, are_waiters_idle, ANSWER_PATIENCE_US, "a waiter is not served after healing");
+    run_expect(r, are_waiters_idle, ANSWER_PATIENCE_US, "a waiter is not served after healing");
     run_for(r, r->world.fault_count[SIM_FAULT_CLOCK_JUMP] > 0 ? JUMPS_US : 0);
     clients_end(r, CLIENTS_END_LAST);
-    expect(r, are_streams_idle, ANSWER_PATIENCE_US, "a reader of streams does not give up");
-    expect(r, are_znodes_at_rest, REPAIR_PATIENCE_US, "a session or a znode outlives its time");
-    expect(r, are_lock_clients_gone, LEASES_PATIENCE_US, "a lease outlives its client");
+    run_expect(r, are_streams_idle, ANSWER_PATIENCE_US, "a reader of streams does not give up");
+    run_expect(r, are_znodes_at_rest, REPAIR_PATIENCE_US, "a session or a znode outlives its time");
+    run_expect(r, are_lock_clients_gone, LEASES_PATIENCE_US, "a lease outlives its client");
 }
 
 static bool are_conns_closed(const struct run *r)
@@ -505,16 +471,16 @@ static bool are_conns_closed(const struct run *r)
 
 static void read_all(struct run *r, unsigned node, const char *what)
 {
-    if (!is_running(r) || sim_env_is_away(&r->nodes[node])) {
+    if (!run_goes_on(r) || sim_env_is_away(&r->nodes[node])) {
         return;
     }
     world_trace(&r->world, "reading all keys through %s %s", r->nodes[node].name, what);
     clients_read_all(r, node);
-    expect(r, is_idle, ANSWER_PATIENCE_US, "the last reader still waits for answers");
-    expect(r, are_waiters_idle, ANSWER_PATIENCE_US, "the awaited keys cannot be read");
-    expect(r, are_streams_idle, OPERATIONS_PATIENCE_US, "the streams cannot be read");
+    run_expect(r, is_idle, ANSWER_PATIENCE_US, "the last reader still waits for answers");
+    run_expect(r, are_waiters_idle, ANSWER_PATIENCE_US, "the awaited keys cannot be read");
+    run_expect(r, are_streams_idle, OPERATIONS_PATIENCE_US, "the streams cannot be read");
     /* A node that dials a seed at its port for clients may have hung up just now. */
-    expect(r, are_conns_closed, SECOND_US, "connections stay open after their clients left");
+    run_expect(r, are_conns_closed, SECOND_US, "connections stay open after their clients left");
 }
 
 /* Reads all keys through every node. This long after healing, any election is a failure. */
@@ -531,11 +497,11 @@ static void read_everywhere(struct run *r, const char *what)
 /* After a clean restart the stores are synced, and show all of the state. */
 static void compare(struct run *r, bool is_synced)
 {
-    if (is_cluster(r) && !settle(r) && is_running(r)) {
+    if (is_cluster(r) && !settle(r) && run_goes_on(r)) {
         watch_print(&r->watch, r->report);
         world_fail(&r->world, "the replicas do not become equal");
     }
-    expect(r, are_chores_done, ANSWER_PATIENCE_US, "chores are left undone");
+    run_expect(r, are_chores_done, ANSWER_PATIENCE_US, "chores are left undone");
     watch_audit(&r->watch);
     splitter_audit(&r->splitter);
     roster_audit_rows(&r->watch.roster, is_synced);
@@ -550,7 +516,7 @@ static void fill_and_free(struct run *r)
     uint64_t way = prng_below(&r->prng, 3);
     disk_filler_start(&r->disk_filler, node, way < 2 ? r->plan.nodes : some, way == 1);
     uint64_t us = r->world.round_trip_us > 0 ? FREE_DISTANT_US : FREE_PATIENCE_US;
-    expect(r, is_freed, us, "disks that are full are not freed");
+    run_expect(r, is_freed, us, "disks that are full are not freed");
     compare(r, false);
 }
 
@@ -560,7 +526,7 @@ static void read_slowly(struct run *r)
     slow_reads_start(&r->slow_reads, o->election_timeout_ms * MS_US / HEARTBEATS);
     run_for(r, SLOW_READS_US);
     slow_reads_stop(&r->slow_reads);
-    expect(r, is_read, ANSWER_PATIENCE_US, "a read waits in vain");
+    run_expect(r, is_read, ANSWER_PATIENCE_US, "a read waits in vain");
     run_for(r, SECOND_US);
 }
 
@@ -569,7 +535,7 @@ static void stop_all(struct run *r)
     r->watch.are_terms_fixed = false;
     r->workload.options.is_calm = false;
     r->workload.options.is_gentle = false;
-    for (unsigned i = 0; is_running(r) && i < r->plan.nodes; i++) {
+    for (unsigned i = 0; run_goes_on(r) && i < r->plan.nodes; i++) {
         sim_env_stop(&r->nodes[i]);
     }
 }
@@ -589,7 +555,10 @@ static void restart_all(struct run *r)
 {
     stop_all(r);
     run_for(r, SECOND_US);
-    expect(r, have_all_restarted, ANSWER_PATIENCE_US, "not all nodes are up after a clean stop");
+    run_expect(r,
+               have_all_restarted,
+               ANSWER_PATIENCE_US,
+               "not all nodes are up after a clean stop");
 }
 
 /* Restarts all nodes with either realistic sizes or the plan's small ones. */
@@ -635,11 +604,11 @@ static void bear_heavy(struct run *r)
         r->nodes[i].options.snapshot_chunk_bytes = 0;
     }
     resize(r, true);
-    expect(r, is_formed, FORM_PATIENCE_US, "not all groups have leaders after a clean restart");
+    run_expect(r, is_formed, FORM_PATIENCE_US, "not all groups have leaders after a clean restart");
     run_for(r, world_paced(&r->world, SETTLE_US));
     watch_fix_terms(&r->watch);
     heavy_start(&r->heavy);
-    expect(r, is_borne, HEAVY_PATIENCE_US, "a value at the limit is not answered");
+    run_expect(r, is_borne, HEAVY_PATIENCE_US, "a value at the limit is not answered");
     heavy_stop(&r->heavy);
     resize(r, false);
 }
@@ -651,7 +620,7 @@ static void rot(struct run *r)
     e->is_kept_down = true;
     stop_all(r);
     (void)run_until_true(r, is_all_down, ANSWER_PATIENCE_US);
-    if (!is_running(r)) {
+    if (!run_goes_on(r)) {
         return;
     }
     sim_env_rot_any(e);
@@ -673,7 +642,7 @@ unsigned run_pick_node(struct run *r)
 static void check_further(struct run *r)
 {
     const struct plan *plan = &r->plan;
-    if (!is_running(r) || plan->kind != PLAN_SWARM) {
+    if (!run_goes_on(r) || plan->kind != PLAN_SWARM) {
         return;
     }
     if (plan->has_heavy) {
@@ -699,7 +668,7 @@ static void run_gateways(struct run *r)
 static void run_scenario(struct run *r)
 {
     scenario_start(&r->scenario);
-    expect(r, is_scenario_done, SCENARIO_PATIENCE_US, "the scenario does not come to its end");
+    run_expect(r, is_scenario_done, SCENARIO_PATIENCE_US, "the scenario does not come to its end");
 }
 
 static void (*const stories[])(struct run *r) = {
@@ -711,9 +680,9 @@ static void (*const stories[])(struct run *r) = {
 static void start_trouble(struct run *r)
 {
     if (r->plan.admin.is_on) {
-        expect(r, is_placed, FORM_PATIENCE_US, "the founders do not get a map");
+        run_expect(r, is_placed, FORM_PATIENCE_US, "the founders do not get a map");
     }
-    if (!is_running(r)) {
+    if (!run_goes_on(r)) {
         return;
     }
     if (r->plan.admin.is_on) {
@@ -734,7 +703,7 @@ static void start_trouble(struct run *r)
 
 void run_await_backups(struct run *r)
 {
-    expect(r, are_backups_idle, 2 * OPERATIONS_PATIENCE_US, "the last backup does not end");
+    run_expect(r, are_backups_idle, 2 * OPERATIONS_PATIENCE_US, "the last backup does not end");
 }
 
 void run_phases(struct run *r)
@@ -753,7 +722,7 @@ void run_phases(struct run *r)
     run_start_backups(r);
     work(r);
     heal(r);
-    if (r->plan.cache.has_story && is_running(r)) {
+    if (r->plan.cache.has_story && run_goes_on(r)) {
         run_evictions(r);
     }
     read_everywhere(r, "at the end");
@@ -766,20 +735,23 @@ void run_phases(struct run *r)
     restart_all(r);
     read_all(r, run_pick_node(r), "after a clean restart");
     compare(r, true);
-    if (is_running(r) && !is_cluster(r) && prng_chance(&r->prng, 500)) {
+    if (run_goes_on(r) && !is_cluster(r) && prng_chance(&r->prng, 500)) {
         rot(r);
     }
-    expect(r, has_trouble, 0, "too few faults have struck, or no leader has changed");
-    if (is_running(r) && r->plan.kind == PLAN_COPIES) {
+    run_expect(r, has_trouble, 0, "too few faults have struck, or no leader has changed");
+    if (run_goes_on(r) && r->plan.kind == PLAN_COPIES) {
         run_copies_restore_all(r);
     }
 }
 
 void run_compare_at_rest(struct run *r)
 {
-    expect(r, is_admin_done, REPAIR_PATIENCE_US, "the changes of members do not come to an end");
+    run_expect(r,
+               is_admin_done,
+               REPAIR_PATIENCE_US,
+               "the changes of members do not come to an end");
     scrub(r);
-    expect(r, is_placed, REPAIR_PATIENCE_US, "the replicas do not become as the map wishes");
+    run_expect(r, is_placed, REPAIR_PATIENCE_US, "the replicas do not become as the map wishes");
     run_for(r, world_paced(&r->world, CALM_US)); /* Dropped replicas leave the stores. */
     compare(r, false);
 }
@@ -791,10 +763,10 @@ void run_restore_phases(struct run *r, struct run *old)
     run_start_restore(r, old);
     (void)run_until_true(r, are_backups_idle, r->plan.faults_us);
     run_end_faults(r);
-    expect(r, are_backups_idle, OPERATIONS_PATIENCE_US, "no restore succeeds after healing");
+    run_expect(r, are_backups_idle, OPERATIONS_PATIENCE_US, "no restore succeeds after healing");
     run_compare_at_rest(r);
     restart_all(r);
     compare(r, true);
     run_finish_restore(r);
-    expect(r, are_backups_idle, OPERATIONS_PATIENCE_US, "the restored cluster does not answer");
+    run_expect(r, are_backups_idle, OPERATIONS_PATIENCE_US, "the restored cluster does not answer");
 }

@@ -94,7 +94,6 @@ void run_await_backups(struct run *r);
 /* These take the last deltas, and begin their replay (plans/deltas.c). */
 void run_deltas_finish(struct run *r);
 void run_deltas_replay(struct run *r, struct run *old);
-void run_for(struct run *r, uint64_t us);
 /* Returns a random machine that is not vacant. */
 unsigned run_pick_node(struct run *r);
 /* Lets the cluster grow and shrink, and judges the shares after each change (plans/spread.c). */
@@ -133,6 +132,20 @@ void run_copies(struct run *r);
 void run_copies_restore_all(struct run *r);
 /* Ends a run with the row `changes` (plans/changes.c). */
 void run_changes_go_back(struct run *r);
+
+/* run_waits.c */
+typedef bool (*condition_fn)(const struct run *r);
+/* Returns false once the run has failed. */
+bool run_goes_on(struct run *r);
+void run_until(struct run *r, uint64_t until_us);
+void run_for(struct run *r, uint64_t us);
+/* Returns false if the condition does not hold in that time, paced, or if the run has failed. */
+bool run_until_true(struct run *r, condition_fn is_true, uint64_t patience_us);
+/* Fails the run unless the condition holds in that time. */
+void run_expect(struct run *r,
+                condition_fn is_true,
+                uint64_t patience_us,
+                const char *else_failure);
 /* Returns whether all directories of a healed cluster can go back to copies. */
 bool run_may_go_back(const struct run *r);
 
