@@ -92,7 +92,7 @@ help:
 	@echo 'make test-threads         the tests of sockets, with I/O threads and the thread sanitizer'
 	@echo 'make mutants              plant all defects that some test must catch'
 	@echo 'make lint                 formatters, linters, types of all that is written here'
-	@echo '.ci/run                   test, test-more, lint-changed, test-changed: 30 to 50 minutes'
+	@echo '.ci/run                   test, test-more, lint-changed, test-changed: about 40 minutes'
 	@echo 'make sim SEED=n           replay one simulated run, event by event'
 	@echo 'make soak SEEDS=from-to   many simulated runs'
 	@echo 'make fuzz                 five minutes of fuzzing for each parser'
