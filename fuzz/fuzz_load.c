@@ -63,8 +63,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     while (load_report_next_group(&report, &group, &load)) {
         load_report_add_group(&out, group, &load);
     }
-    while (load_report_next_key(&report, keys + count)) {
-        load_report_add_key(&out, &keys[count++]);
+    for (struct hot_key key; load_report_next_key(&report, &key);) {
+        ensure(count < COUNT_OF(keys));
+        load_report_add_key(&out, &key);
+        keys[count++] = key;
     }
     ensure(bytes_equal(buf_bytes(&out), bytes_of(data, size)));
     count = hot_keys_merge(keys, count);
