@@ -117,6 +117,7 @@ static void send_output(struct node *node)
     peers_flush_some(node->peers, TURN_PEER_WRITES);
     server_set_memory_below(&node->server, memory_below_router(node));
     front_flush(&node->front);
+    notify_end_turn(node->notify);
 }
 
 /*

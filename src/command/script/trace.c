@@ -1,6 +1,7 @@
 #include "command/script/trace.h"
 
 #include "base/codec.h"
+#include "base/level.h"
 #include "base/protocol/resp_writer.h"
 #include "command/monitor_text.h"
 #include "command/pubsub.h"
@@ -23,6 +24,8 @@ void script_trace_init(struct script_trace *t, unsigned program_flags, struct tr
     buf_init(&t->records, BUF_UNBOUNDED);
     buf_init(&t->counts, BUF_UNBOUNDED);
     omap_init(&t->reads);
+    omap_init(&t->writes);
+    t->names_writes = (program_flags & TRACE_READS) != 0;
 }
 
 void script_trace_deinit(struct script_trace *t)
@@ -30,6 +33,7 @@ void script_trace_deinit(struct script_trace *t)
     buf_deinit(&t->records);
     buf_deinit(&t->counts);
     omap_deinit(&t->reads);
+    omap_deinit(&t->writes);
 }
 
 /* Returns where the record begins. end_record sets its size. */
@@ -106,6 +110,34 @@ static bool note_read(void *ctx, uint8_t database, struct bytes key, bool is_wri
     return true;
 }
 
+static bool note_write(void *ctx, uint8_t database, struct bytes key, bool is_written)
+{
+    struct script_trace *t = ctx;
+    (void)database;
+    if (!is_written || omap_has(&t->writes, key)) {
+        return true;
+    }
+    t->budget->written_bytes += key.size;
+    if (++t->budget->written_keys > LIMIT_TRACKED_READ_KEYS ||
+        t->budget->written_bytes > LIMIT_TRACKED_READ_BYTES) {
+        return false;
+    }
+    omap_put_later(&t->writes, key, NULL);
+    size_t at = begin_record(t, TRACE_WRITE);
+    buf_append_bytes(&t->records, key);
+    end_record(t, at);
+    return true;
+}
+
+static void note_writes(struct script_trace *t, const struct command_call *call)
+{
+    if (command_is_of_databases(call->command) ||
+        !command_each_key(call->command, call->args, call->arg_count, 0, note_write, t)) {
+        end_record(t, begin_record(t, TRACE_ANY_WRITE));
+        t->names_writes = false;
+    }
+}
+
 uint64_t script_trace_note(struct script_trace *t, const struct command_call *call, bool has_failed)
 {
     const struct command *command = call->command;
@@ -120,6 +152,10 @@ uint64_t script_trace_note(struct script_trace *t, const struct command_call *ca
     }
     if ((t->parts & TRACE_READS) != 0 && (command->flags & COMMAND_READ) != 0) {
         (void)command_each_key(command, call->args, call->arg_count, 0, note_read, t);
+    }
+    if (t->names_writes && (command->flags & COMMAND_WRITE) != 0 && !has_failed &&
+        call->level >= LEVEL_TRACED_WRITES) {
+        note_writes(t, call);
     }
     return (t->records.size - before) * LINE_WORK_PER_BYTE;
 }
@@ -202,8 +238,10 @@ bool script_trace_take(struct bytes *records, struct trace_record *r)
         return size <= MONITOR_CALL_BYTES_MAX && memchr(r->text.data, '\r', size) == NULL &&
                memchr(r->text.data, '\n', size) == NULL;
     case TRACE_READ:
+    case TRACE_WRITE:
         return size <= LIMIT_KEY_BYTES;
     case TRACE_ALL_READS:
+    case TRACE_ANY_WRITE:
         return true;
     }
     return false;

@@ -22,6 +22,9 @@ enum trace_record_type {
     TRACE_LINE = 2,      /* `text` is a line of MONITOR without its time. */
     TRACE_READ = 3,      /* `text` is a key that the script has read. */
     TRACE_ALL_READS = 4, /* The trace has named every such key. */
+    /* From LEVEL_TRACED_WRITES on, these come with TRACE_READS. */
+    TRACE_WRITE = 5,     /* `text` is a key that the script may have changed. */
+    TRACE_ANY_WRITE = 6, /* It may have changed any key. */
 };
 
 struct trace_record {
@@ -38,6 +41,8 @@ struct trace_budget {
     size_t line_bytes;
     size_t read_keys;
     size_t read_bytes;
+    size_t written_keys;
+    size_t written_bytes;
     size_t envelope_bytes; /* that traces have added to the replies */
 };
 
@@ -48,6 +53,8 @@ struct script_trace {
     struct buf records;
     struct buf counts; /* struct trace_record */
     struct omap reads;
+    struct omap writes;
+    bool names_writes;
     uint32_t unshown_calls;
 };
 

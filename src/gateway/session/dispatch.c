@@ -353,7 +353,7 @@ static bool start(struct session_request *r, const struct txn_command *c)
         session_sample(session, c);
     }
     if (tracker_has(session->client.tracker, TRACKING_ON)) {
-        session_tracking_read(r, c, 1);
+        session_tracking_start(r, c, 1);
     }
     if (c->command->policy == COMMAND_LOCKER) {
         if (!run_locker(r, c)) {
@@ -619,6 +619,7 @@ bool session_run(struct session *session, const struct bytes *args, size_t arg_c
         return true;
     }
     list_move_all(&session->audited.waiting, &r->audited);
+    session_tracking_drop_writes(r);
     session_request_release(r);
     return false;
 }

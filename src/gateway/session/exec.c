@@ -476,7 +476,7 @@ enum session_multi_next session_exec_start(struct session_request *r)
         return SESSION_MULTI_ANSWERED;
     }
     if (is_tracking) {
-        session_tracking_read(r, e->commands, e->count);
+        session_tracking_start(r, e->commands, e->count);
     }
     bool needs_watches = e->watches.count > 0;
     if (e->keyed == 0 && !needs_watches) {

@@ -250,9 +250,9 @@ struct bytes session_trace_unwrap(struct session_request *r,
 
 /* tracking.c */
 /* Call this before the commands of a request start, if the client has tracking on. */
-void session_tracking_read(struct session_request *r,
-                           const struct txn_command *commands,
-                           size_t count);
+void session_tracking_start(struct session_request *r,
+                            const struct txn_command *commands,
+                            size_t count);
 /* Does the same for a blocked read that runs once more. */
 void session_tracking_read_again(struct session_request *r, const struct txn_command *c);
 /* Says that invalidations need not wait for the request any longer. Reads end in their order. */
@@ -263,6 +263,13 @@ static inline void session_tracking_end_read(struct session_request *r)
     }
     r->tracked_read = 0;
 }
+/* Notes that the request may have changed this key, or any if it is NULL. */
+void session_tracking_write(struct session_request *r, const struct bytes *key);
+/* Call this if the reply is an error. */
+void session_tracking_note_error(struct session_request *r);
+/* Invalidates the request's own_writes. Its reply must be in the output (NOTIFY-8). */
+void session_tracking_end_write(struct session_request *r);
+void session_tracking_drop_writes(struct session_request *r);
 /* Call this once for each command of a client that has a tracker, after it has started. */
 void session_tracking_update(struct session_request *r);
 

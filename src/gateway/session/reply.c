@@ -58,6 +58,7 @@ static void drop_transaction(struct session_request *r)
 void session_request_destroy(struct session_request *r)
 {
     drop_transaction(r);
+    session_tracking_drop_writes(r);
     session_audit_free(&r->audited);
     buf_deinit(&r->reply);
     buf_deinit(&r->note);
@@ -78,6 +79,9 @@ void session_request_release(struct session_request *r)
     }
     list_remove(&r->link);
     session_tracking_end_read(r);
+    if (r->own_writes != NULL) {
+        session_tracking_end_write(r);
+    }
     drop_transaction(r);
     if (s->free_request_count >= FREE_REQUESTS_MAX) {
         session_request_destroy(r);
@@ -158,6 +162,7 @@ static void count(struct session_request *r, uint64_t now_us)
         s->stats->commands_failed++;
         error_counts_note(&s->errors, buf_bytes(&r->reply));
         session_note_error(r->session, buf_bytes(&r->reply));
+        session_tracking_note_error(r);
         if (r->command != NULL && r->command->id == COMMAND_ID_RESTORE && r->restored_id != 0) {
             recency_retract(s->facts.recency, r->restored_id);
         }

@@ -66,9 +66,10 @@ void session_deinit(struct session *session)
 void session_count_memory(struct session *session, uint64_t front_bytes)
 {
     uint64_t now = front_bytes + session->reply_bytes + session->note_bytes +
-                   session->pubsub.held_bytes + session->request_count * REQUEST_BYTES +
-                   session_multi_memory(&session->multi) + session->wait.memory +
-                   session->audited.bytes + tracker_held_bytes(session->client.tracker);
+                   session->own_writes_bytes + session->pubsub.held_bytes +
+                   session->request_count * REQUEST_BYTES + session_multi_memory(&session->multi) +
+                   session->wait.memory + session->audited.bytes +
+                   tracker_held_bytes(session->client.tracker);
     session->server->memory += now - session->memory;
     session->memory = now;
 }

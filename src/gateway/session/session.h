@@ -24,6 +24,7 @@ struct session_request {
     const struct bytes *kept_args; /* all arguments, in the note; or NULL */
     struct session_exec *exec;     /* the request's transaction, or NULL */
     struct session_watch *watch;   /* the request's WATCH, or NULL */
+    struct own_writes *own_writes; /* NULL unless its client tracks keys, and it writes */
     struct pubsub_waiter waiter;
     struct list audited;  /* the commands whose outcome the audit log awaits from it */
     uint64_t input_bytes; /* what the command took in the input */
@@ -118,14 +119,15 @@ struct session {
     struct provisional_login *provisional; /* not NULL with CLIENT_LOGIN_PROVISIONAL */
     const struct user *second_user;        /* whose name SASL has proved after a login, or NULL */
     struct session_request *release;       /* the last unfinished one that frees named locks */
-    /* Invariant: the first is not done, and the next four fields are sums over all of them. */
+    /* Invariant: the first is not done, and the next five fields are sums over all of them. */
     struct list requests; /* struct session_request, in order of arrival */
     uint64_t request_count;
     uint64_t input_bytes;
     uint64_t reply_bytes; /* finished replies that wait for an earlier request */
     uint64_t note_bytes;  /* SLOWLOG notes of all requests */
-    uint64_t memory;      /* this connection's share of server.memory */
-    uint64_t taken_us;    /* The front sets this to the time before it offers commands. */
+    uint64_t own_writes_bytes;
+    uint64_t memory;   /* this connection's share of server.memory */
+    uint64_t taken_us; /* The front sets this to the time before it offers commands. */
     struct session_wait wait;
     struct session_deadline deadline;
     struct session_traits dormant_as;

@@ -10,9 +10,8 @@ unsigned session_trace_parts(const struct session *session)
     if (s->level < LEVEL_TRACES) {
         return 0;
     }
-    bool has_marks = tracker_has(t, TRACKING_ON) && !tracker_has(t, TRACKING_BCAST);
     return TRACE_COUNTS | (server_is_monitored(s) ? TRACE_LINES : 0u) |
-           (has_marks ? TRACE_READS : 0u);
+           (tracker_has(t, TRACKING_ON) ? TRACE_READS : 0u);
 }
 
 static void audit_flush(const struct session *session, const struct trace_record *count)
@@ -45,6 +44,7 @@ struct bytes session_trace_unwrap(struct session_request *r,
     struct bytes records = script_trace_unwrap(&reply);
     bool awaits_reads =
         r->marks_late && (command->flags & COMMAND_SCRIPT) != 0 && tracker_has(t, TRACKING_ON);
+    bool has_trace = records.size > 0 || session->server->level < LEVEL_TRACED_WRITES;
     for (struct trace_record record; script_trace_take(&records, &record);) {
         if (record.type == TRACE_COUNT) {
             command_stats_add_scripted(&session->server->command_stats, &record);
@@ -56,12 +56,18 @@ struct bytes session_trace_unwrap(struct session_request *r,
             tracker_mark_late(t, r->tracked_read, record.text);
         } else if (record.type == TRACE_ALL_READS) {
             awaits_reads = false;
+        } else if (record.type == TRACE_WRITE || record.type == TRACE_ANY_WRITE) {
+            session_tracking_write(r, record.type == TRACE_WRITE ? &record.text : NULL);
         }
     }
     reply = session_pubsub_unwrap(session, reply);
     /* The keys were too many, or the reply is from the client session table, which has no trace. */
-    if (awaits_reads && reply.size > 0 && reply.data[0] != '-') {
+    bool has_run = reply.size > 0 && reply.data[0] != '-';
+    if (awaits_reads && has_run) {
         tracker_invalidate_all(t);
+    }
+    if (!has_trace && has_run && (command->flags & COMMAND_WRITE) != 0) {
+        session_tracking_write(r, NULL);
     }
     return reply;
 }

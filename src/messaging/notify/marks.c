@@ -32,9 +32,10 @@ struct mark {
     struct list fresh_link;
     struct bytes name; /* the key of the row */
     uint64_t client_id;
-    uint64_t read;    /* the read that has made it */
-    uint64_t seen;    /* That read has seen the entries up to this one. */
-    uint64_t changed; /* the last entry that has changed the key while the mark was fresh */
+    uint64_t read;      /* the read that has made it */
+    uint64_t read_last; /* the latest read of the key */
+    uint64_t seen;      /* That read has seen the entries up to this one. */
+    uint64_t changed;   /* the last entry that has changed the key while the mark was fresh */
 };
 
 /* In tracking.owed, this precedes each key. */
@@ -82,6 +83,19 @@ static struct tracker *tracker_of(const struct tracking *k, const struct mark *m
     return t != NULL && m->read >= t->marks_from ? t : NULL;
 }
 
+static void free_mark(struct notify *n, struct mark *m)
+{
+    struct tracking *k = &n->tracking;
+    n->steps += NOTIFY_MARK_STEPS;
+    k->mark_key_bytes -= key_of(m).size;
+    list_remove(&m->age_link);
+    list_remove(&m->fresh_link);
+    list_remove(&m->owner_link);
+    struct bytes name = name_of(k, key_of(m), m->client_id);
+    omap_remove(&k->marks, name);
+    k->marked_keys -= is_marked(k, name) ? 0 : 1;
+}
+
 /* Frees the mark, and invalidates its key unless it is void. */
 static void remove_mark(struct notify *n, struct mark *m)
 {
@@ -92,14 +106,21 @@ static void remove_mark(struct notify *n, struct mark *m)
         tracker_invalidate(t, buf_bytes(&k->keys), 1);
         buf_clear(&k->keys, NOTIFY_BYTES_KEPT);
     }
-    n->steps += NOTIFY_MARK_STEPS;
-    k->mark_key_bytes -= key_of(m).size;
-    list_remove(&m->age_link);
-    list_remove(&m->fresh_link);
-    list_remove(&m->owner_link);
-    struct bytes name = name_of(k, key_of(m), m->client_id);
-    omap_remove(&k->marks, name);
-    k->marked_keys -= is_marked(k, name) ? 0 : 1;
+    free_mark(n, m);
+}
+
+bool marks_take(struct tracker *t, struct bytes key)
+{
+    struct tracking *k = &t->notify->tracking;
+    struct omap_item item;
+    if (!omap_get(&k->marks, name_of(k, key, t->client.id), &item) ||
+        mark_of(&item)->read < t->marks_from) {
+        return false;
+    }
+    if (mark_of(&item)->read_last <= t->read_ended) {
+        free_mark(t->notify, mark_of(&item));
+    }
+    return true;
 }
 
 static void sweep(struct notify *n, unsigned most)
@@ -148,6 +169,7 @@ static struct mark *mark_key(struct tracker *t, uint64_t read, struct bytes key)
         list_remove(&m->owner_link);
         list_append(&t->marks, &m->owner_link);
     }
+    m->read_last = MAX(m->read_last, read);
     list_remove(&m->age_link);
     list_append(&k->marks_by_age, &m->age_link);
     return m;

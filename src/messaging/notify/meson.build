@@ -7,6 +7,7 @@ notify_lib = static_library(
         'marks.c',
         'merge.c',
         'notify.c',
+        'own_writes.c',
         'prefixes.c',
         'trackers.c',
         'znodes.c',

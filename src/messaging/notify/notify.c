@@ -235,6 +235,13 @@ void notify_flush(struct notify *n)
     }
 }
 
+void notify_end_turn(struct notify *n)
+{
+    if (n->tracking.told.count > 0) {
+        omap_deinit(&n->tracking.told);
+    }
+}
+
 /* ---- lifecycle ------------------------------------------------------------------------------- */
 
 static void init_changes(const struct notify *n, struct changes *c)

@@ -98,5 +98,7 @@ void notify_group_changed(struct notify *n, uint32_t group);
 void notify_restart_feeds(struct notify *n);
 /* Passes on the changes of this turn. Call before the peers and the clients are flushed. */
 void notify_flush(struct notify *n);
+/* Call this once the clients have been flushed. */
+void notify_end_turn(struct notify *n);
 
 #endif

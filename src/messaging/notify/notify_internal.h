@@ -90,6 +90,7 @@ struct tracking {
     struct list due;        /* struct prefix */
     struct writer *writers; /* NULL until a client with NOLOOP writes */
     struct stamp *stamps;   /* by the hash of a key; NULL until late marks are expected */
+    struct omap told;       /* the invalidations that own_writes.c has sent in this turn */
     struct buf name;        /* scratch for a key of `marks` */
     struct buf keys;        /* scratch for the keys of an invalidation */
     struct buf frame;       /* scratch for a push */
@@ -149,6 +150,8 @@ void tracking_deinit(struct tracking *k);
 struct tracker *tracker_find(const struct tracking *k, uint64_t id);
 /* Invalidates `count` keys, which are bulk strings. A count of 0 stands for all keys. */
 void tracker_invalidate(struct tracker *t, struct bytes keys, size_t count);
+/* Does the same without waiting for the reads that are under way. */
+void tracker_transmit(struct tracker *t, struct bytes keys, size_t count);
 void tracking_invalidate_all(struct notify *n);
 void tracking_change(struct notify *n, const struct key_change *change);
 
@@ -156,12 +159,19 @@ void tracking_change(struct notify *n, const struct key_change *change);
 /* `writer` is that of the client that has made the change, or 0. */
 void marks_change(struct notify *n, const struct key_change *change, uint32_t writer);
 void marks_end_read(struct tracker *t, uint64_t number, uint64_t index);
+/* Returns whether the tracker had a mark, which goes unless a read under way needs it. */
+bool marks_take(struct tracker *t, struct bytes key);
 /* Makes all marks of the tracker void. */
 void marks_forget(struct tracker *t);
 /* Makes some owed marks and frees some void ones. Returns false if any are left. */
 bool marks_catch_up(struct notify *n);
 
+/* own_writes.c */
+/* Returns whether an invalidation of the key would only repeat one of this turn. */
+bool tracker_was_told(struct tracker *t, struct bytes key);
+
 /* prefixes.c */
+bool prefix_matches(const struct prefix *p, struct bytes key);
 void prefixes_change(struct notify *n, struct bytes key, uint32_t writer);
 void prefixes_send(struct notify *n);
 void prefixes_forget(struct tracker *t);

@@ -67,13 +67,18 @@ static void add_key(struct notify *n, struct prefix *p, struct bytes key)
     }
 }
 
+bool prefix_matches(const struct prefix *p, struct bytes key)
+{
+    return p->name.size <= key.size && bytes_equal(p->name, bytes_of(key.data, p->name.size));
+}
+
 void prefixes_change(struct notify *n, struct bytes key, uint32_t writer)
 {
     list_each(link, &n->tracking.prefixes) {
         struct prefix *p = container_of(link, struct prefix, all_link);
         n->steps += 2 + p->name.size / sizeof(uint64_t);
-        if (p->name.size <= key.size && bytes_equal(p->name, bytes_of(key.data, p->name.size)) &&
-            !tracker_is_writer(p->tracker, writer)) {
+        if (prefix_matches(p, key) && !tracker_is_writer(p->tracker, writer) &&
+            !tracker_was_told(p->tracker, key)) {
             add_key(n, p, key);
         }
     }

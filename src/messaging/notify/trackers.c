@@ -40,6 +40,7 @@ void tracking_deinit(struct tracking *k)
     ensure(k->trackers.count == 0);
     omap_deinit(&k->trackers);
     omap_deinit(&k->marks);
+    omap_deinit(&k->told);
     mem_free(k->writers);
     mem_free(k->stamps);
     buf_deinit(&k->owed);
@@ -158,7 +159,7 @@ static void push(struct tracker *to, bool is_redirected, struct bytes keys, size
     deliver(to);
 }
 
-static void transmit(struct tracker *t, struct bytes keys, size_t count)
+void tracker_transmit(struct tracker *t, struct bytes keys, size_t count)
 {
     struct notify *n = t->notify;
     const struct notify_options *o = &n->options;
@@ -208,7 +209,7 @@ void tracker_invalidate(struct tracker *t, struct bytes keys, size_t count)
 {
     struct held held = {.read = t->read_last, .count = count, .size = keys.size};
     if (t->read_ended == t->read_last) {
-        transmit(t, keys, count);
+        tracker_transmit(t, keys, count);
     } else if (count == 0 || sizeof held + keys.size > buf_room(&t->held)) {
         hold_all(t);
     } else {
@@ -226,7 +227,10 @@ void tracker_invalidate_all(struct tracker *t)
 void tracking_invalidate_all(struct notify *n)
 {
     list_each(link, &n->tracking.active) {
-        tracker_invalidate_all(container_of(link, struct tracker, link));
+        struct tracker *t = container_of(link, struct tracker, link);
+        if (!tracker_was_told(t, (struct bytes){0})) {
+            tracker_invalidate_all(t);
+        }
     }
 }
 
@@ -248,7 +252,7 @@ void tracker_end_read(struct tracker *t, uint64_t number, uint64_t index)
         if (held.read > number) {
             break;
         }
-        transmit(t, bytes_of(t->held.data + at + sizeof held, held.size), held.count);
+        tracker_transmit(t, bytes_of(t->held.data + at + sizeof held, held.size), held.count);
     }
     if (at == t->held.size) {
         buf_clear(&t->held, 0);

@@ -94,6 +94,13 @@ void tracker_invalidate_all(struct tracker *t);
  */
 void tracker_end_read(struct tracker *t, uint64_t number, uint64_t index);
 
+/*
+ * Say that the reply to the client's own write is in the output, and that the earlier reads have
+ * ended. Each of the `keys` follows its size, as buf_append_sized writes it. Both accept NULL.
+ */
+void tracker_wrote(struct tracker *t, struct bytes keys);
+void tracker_wrote_all(struct tracker *t);
+
 /* Gives a target an invalidation from another node: `count` bulk strings, or 0 for all keys. */
 void tracker_receive(struct tracker *to, struct bytes keys, size_t count);
 /* Breaks the redirects to the clients with these ids, without waiting for an invalidation. */
