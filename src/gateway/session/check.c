@@ -33,6 +33,8 @@ static void messages_check(const struct session *session)
 {
     const struct session_pubsub *p = &session->pubsub;
     ensure(p->unsettled <= session->request_count && (p->unsettled > 0 || p->unsettled_cost == 0));
+    ensure(list_is_empty(&p->pending) == (p->pending_cost == 0) && !p->is_publishing);
+    ensure(list_is_empty(&p->pending) || session->request_count > p->unsettled + 1u);
     ensure(session->request_count > 0 || (p->confirmation == NULL && p->held_bytes == 0));
 }
 

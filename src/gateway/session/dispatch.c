@@ -364,6 +364,9 @@ static bool start(struct session_request *r, const struct txn_command *c)
         session_read_changes(r, c);
     } else if (c->command->policy != COMMAND_LOCAL) {
         submit(r, c);
+    } else if ((c->command->flags & COMMAND_PUBLISHES) != 0 && !session_is_in_place(session, 1)) {
+        apply_client_modes(r);
+        session_pend(r, c);
     } else if (!run_local(r, c)) {
         return false;
     }
@@ -432,7 +435,7 @@ static bool is_of_pubsub(const struct session *session, const struct command *co
  */
 static bool needs_place(const struct session *session, const struct command *command)
 {
-    if (is_queued(session, command)) {
+    if (is_queued(session, command) || session_may_pend(session, command)) {
         return false;
     }
     if (command->preparation == PREPARE_LOAD) {

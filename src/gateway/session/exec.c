@@ -23,6 +23,7 @@ struct session_exec {
     size_t keyed;
     uint64_t *versions; /* current versions of the watched keys */
     uint64_t memory;
+    bool is_awaited; /* Its LOCAL commands may change the connection, so later commands wait. */
 };
 
 struct session_watch {
@@ -236,6 +237,9 @@ static void write_replies(struct session_exec *e)
     struct bytes replies = buf_bytes(&e->replies);
     uint64_t took_us = env_now_us(s->env) - r->started_us;
     size_t local_bytes = 0;
+    if (e->queue.messages > 0) {
+        session_publish_before(r);
+    }
     resp_write_array(&r->reply, e->count);
     for (size_t i = 0; i < e->count; i++) {
         const struct txn_command *c = &e->commands[i];
@@ -331,7 +335,7 @@ static void finish(struct session_exec *e, enum txn_outcome outcome)
     }
     stat_stage_add(&s->stats->stage_reply, env_now_us(s->env) - r->started_us);
     write_outcome(e, outcome);
-    if (e->keyed < e->count) {
+    if (e->is_awaited) {
         session_wait_end(session, AWAIT_EXEC);
     }
     if (session->is_gone || s->is_stopping) {
@@ -483,8 +487,8 @@ enum session_multi_next session_exec_start(struct session_request *r)
         write_outcome(e, TXN_COMMITTED);
         return SESSION_MULTI_ANSWERED;
     }
-    /* LOCAL commands may change the connection, so commands after EXEC must wait for them. */
-    if (e->keyed < e->count) {
+    e->is_awaited = e->keyed + e->queue.messages < e->count;
+    if (e->is_awaited) {
         session_wait_begin(session, AWAIT_EXEC, NULL);
     }
     if (e->keyed > 0) {

@@ -225,7 +225,24 @@ void session_prepare_end(struct session *session);
 bool session_prepare_has_begun(const struct session *session);
 bool session_prepare_has_effect(const struct session *session);
 
+/* pending.c */
+/* Returns whether the command may start ahead of its place, as a pending message. */
+bool session_may_pend(const struct session *session, const struct command *command);
+void session_pend(struct session_request *r, const struct txn_command *c);
+/* Call this after a request has been answered, or has come to wait for acknowledgements. */
+void session_publish_pending(struct session *session);
+/* Call this before the messages of a request that has committed are published. */
+void session_publish_before(struct session_request *r);
+/* A message must not announce a command that is dropped. */
+void session_forget_pending_after(struct session_request *r);
+void session_pending_deinit(struct session *session);
+
 /* pubsub.c */
+/*
+ * The cost of a message is its bytes plus its steps. A connection publishes no more once this much
+ * is not acknowledged, so that it does not outrun the other nodes.
+ */
+#define SESSION_PUBLISH_COST_MAX (1u * MIB)
 /* Returns true if the newest request has to wait for earlier ones, and must be run again. */
 bool session_pubsub_awaits_place(struct session *session);
 /* Returns true if the next command has to wait for the backlog, and must be run again. */
@@ -234,7 +251,7 @@ bool session_pubsub_awaits_work_queue(struct session *session);
 void server_resume_publishers(struct server *s);
 /* Passes on the refusals and messages that have come with a script's reply, and returns the reply
  * alone. */
-struct bytes session_pubsub_unwrap(struct session *session, struct bytes reply);
+struct bytes session_pubsub_unwrap(struct session_request *r, struct bytes reply);
 /* Notes in the request what its handlers have published or subscribed to. */
 void session_pubsub_note(struct session_request *r);
 /* Calls session_finish, now or once the other nodes know of that. */

@@ -22,6 +22,7 @@ session_lib = static_library(
         'multi_queue.c',
         'outage.c',
         'pause.c',
+        'pending.c',
         'prepare.c',
         'pubsub.c',
         'remote/answers.c',

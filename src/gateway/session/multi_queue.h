@@ -11,6 +11,7 @@ struct multi_queue {
     size_t count;
     size_t arg_count; /* total over all commands */
     size_t keyed;     /* commands that are not LOCAL */
+    size_t messages;  /* PUBLISH and SPUBLISH */
     bool has_writes;
     /* private */
     struct buf bytes;

@@ -11,11 +11,6 @@
 #include "gateway/session/failures.h"
 #include "gateway/session/internal.h"
 
-/*
- * The cost of a message is its bytes plus its steps. A connection publishes no more once this much
- * is not acknowledged, so that it does not outrun the other nodes.
- */
-#define COST_MAX (1u * MIB)
 /* A change of subscriptions takes this many steps for each byte of its confirmation. */
 #define CONFIRMATION_STEPS 32u
 
@@ -31,7 +26,7 @@ static struct session *session_of_subscriber(struct subscriber *subscriber)
 bool session_is_in_place(const struct session *session, uint64_t own_requests)
 {
     return session->request_count == session->pubsub.unsettled + own_requests &&
-           session->pubsub.unsettled_cost <= COST_MAX;
+           session->pubsub.unsettled_cost <= SESSION_PUBLISH_COST_MAX;
 }
 
 bool session_pubsub_awaits_place(struct session *session)
@@ -79,13 +74,17 @@ void server_resume_publishers(struct server *s)
 
 /* ---- replies --------------------------------------------------------------------------------- */
 
-struct bytes session_pubsub_unwrap(struct session *session, struct bytes reply)
+struct bytes session_pubsub_unwrap(struct session_request *request, struct bytes reply)
 {
+    struct session *session = request->session;
     struct bytes records = command_unwrap_reply(&reply);
     struct pubsub_record r;
     struct pubsub *pubsub = session->server->facts.pubsub;
     for (struct verdict v; verdict_take(&records, &v);) {
         session_log_denial(session, &v, "lua");
+    }
+    if (records.size > 0) {
+        session_publish_before(request);
     }
     session->client.published.bytes += records.size;
     while (pubsub_record_take(&records, &r) && r.type == PUBSUB_MESSAGE) {
@@ -99,6 +98,7 @@ static void on_settled(struct pubsub_waiter *waiter, bool is_in_time)
 {
     struct session_request *r = container_of(waiter, struct session_request, waiter);
     struct session *session = r->session;
+    r->is_unsettled = false;
     session->pubsub.unsettled--;
     session->pubsub.unsettled_cost -= r->published_cost;
     session->pubsub.held_bytes -= r->held_bytes;
@@ -142,9 +142,11 @@ void session_pubsub_finish(struct session_request *r)
     r->waiter.done = on_settled;
     if ((r->published_cost > 0 || session->pubsub.confirmation == r) &&
         pubsub_wait(session->server->facts.pubsub, &r->waiter)) {
+        r->is_unsettled = true;
         session->pubsub.unsettled++;
         session->pubsub.unsettled_cost += r->published_cost;
         session_mark_dirty(session);
+        session_publish_pending(session);
     } else {
         session_finish(r, env_now_us(session->server->env));
     }

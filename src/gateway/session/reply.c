@@ -39,6 +39,7 @@ struct session_request *session_request_create(struct session *session)
     r->starts_monitor = false;
     r->is_of_multi = false;
     r->held_bytes = 0;
+    r->pending_before = session->pubsub.pending_total;
     r->tracked_read = 0;
     r->marks_keys = r->marks_late = false;
     r->started_us = session->taken_us;
@@ -192,12 +193,16 @@ void session_finish(struct session_request *r, uint64_t now_us)
     move_replies(session);
     session->front->answered(session);
     session_mark_dirty(session);
+    if (session->pubsub.pending_cost > 0) {
+        session_publish_pending(session);
+    }
 }
 
 void session_forget(struct session_request *r)
 {
     struct session *session = r->session;
     ensure(session->is_gone);
+    session_forget_pending_after(r);
     session_audit_end(session, &r->audited, AUDIT_OUTCOME_DISCARDED);
     session_request_release(r);
     move_replies(session); /* finished requests may have been waiting for this one */

@@ -18,6 +18,7 @@ void session_init(struct session *session, struct server *s, const char *peer, c
     router_pipeline_init(&session->pipeline);
     session_multi_init(&session->multi);
     list_init(&session->requests);
+    list_init(&session->pubsub.pending);
     list_init(&session->audited.waiting);
     list_init(&session->audited.queued);
     list_init(&session->active_link);
@@ -37,6 +38,7 @@ void session_init(struct session *session, struct server *s, const char *peer, c
 void session_deinit(struct session *session)
 {
     struct server *s = session->server;
+    session_pending_deinit(session);
     list_drain(link, &session->requests) {
         session_request_destroy(session_request_of(link));
     }
@@ -67,9 +69,9 @@ void session_count_memory(struct session *session, uint64_t front_bytes)
 {
     uint64_t now = front_bytes + session->reply_bytes + session->note_bytes +
                    session->own_writes_bytes + session->pubsub.held_bytes +
-                   session->request_count * REQUEST_BYTES + session_multi_memory(&session->multi) +
-                   session->wait.memory + session->audited.bytes +
-                   tracker_held_bytes(session->client.tracker);
+                   session->pubsub.pending_cost + session->request_count * REQUEST_BYTES +
+                   session_multi_memory(&session->multi) + session->wait.memory +
+                   session->audited.bytes + tracker_held_bytes(session->client.tracker);
     session->server->memory += now - session->memory;
     session->memory = now;
 }

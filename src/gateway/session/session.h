@@ -29,13 +29,15 @@ struct session_request {
     struct list audited;  /* the commands whose outcome the audit log awaits from it */
     uint64_t input_bytes; /* what the command took in the input */
     uint64_t published_cost;
-    uint64_t held_bytes;   /* of messages that wait behind the unfinished reply */
-    uint64_t tracked_read; /* its number at the client's tracker, or 0 */
-    uint64_t restored_id;  /* the use_id of the key, if the command is RESTORE */
+    uint64_t pending_before; /* So many messages of its session had become pending before it. */
+    uint64_t held_bytes;     /* of messages that wait behind the unfinished reply */
+    uint64_t tracked_read;   /* its number at the client's tracker, or 0 */
+    uint64_t restored_id;    /* the use_id of the key, if the command is RESTORE */
     uint64_t started_us;
     uint16_t scan_slot; /* of a SCAN in Cluster mode: that of its pattern, or SLOT_COUNT */
     uint8_t scan_tag;   /* of such a SCAN without a slot (data/master_scans.h) */
     bool is_done;
+    bool is_unsettled;   /* It waits only for the acknowledgements of other nodes. */
     bool marks_keys;     /* the keys that it reads are tracked */
     bool marks_late;     /* the keys that its scripts read are tracked once they are known */
     bool is_silent;      /* the reply is dropped because of CLIENT REPLY */
@@ -52,13 +54,17 @@ struct session_deadline {
     bool doubts_login; /* The last known users have refused the password that waits (ACL-7). */
 };
 
-/* Invariant: without requests, all fields but the ticket and is_overrun are zero. */
+/* Invariant: without requests, all counts but pending_total and the ticket are zero. */
 struct session_pubsub {
     struct session_request *confirmation; /* the last request that has changed subscriptions */
     uint64_t held_bytes;                  /* the sum over all requests */
     uint64_t unsettled_cost;
+    struct list pending; /* messages that wait for earlier requests (pending.c) */
+    uint64_t pending_cost;
+    uint64_t pending_total;
     uint64_t ticket;    /* The next command waits, or has waited, for this much backlog; 0: none. */
     uint32_t unsettled; /* requests that wait only for the acknowledgements of other nodes */
+    bool is_publishing; /* Pending messages are being published. */
     bool is_overrun;    /* The client has left too many messages unread. */
 };
 

@@ -60,7 +60,7 @@ struct bytes session_trace_unwrap(struct session_request *r,
             session_tracking_write(r, record.type == TRACE_WRITE ? &record.text : NULL);
         }
     }
-    reply = session_pubsub_unwrap(session, reply);
+    reply = session_pubsub_unwrap(r, reply);
     /* The keys were too many, or the reply is from the client session table, which has no trace. */
     bool has_run = reply.size > 0 && reply.data[0] != '-';
     if (awaits_reads && has_run) {
