@@ -112,7 +112,10 @@ void connection_flush(struct connection *c)
     if (c->session.is_closing) {
         return;
     }
-    if (!holds_output(c)) {
+    if (c->broken != NULL) {
+        output_clear(&c->output);
+        count_memory(c);
+    } else if (!holds_output(c)) {
         send_output(c);
     }
     if (c->zk != NULL) {
@@ -123,7 +126,7 @@ void connection_flush(struct connection *c)
         return;
     }
     /* Closing has a time limit, so what an I/O thread holds must reach the socket first (UV-15). */
-    c->is_sending = !env_conn_write(c->conn, bytes_of_text(""));
+    c->is_sending = c->broken == NULL && !env_conn_write(c->conn, bytes_of_text(""));
     if (!c->is_sending) {
         session_close(&c->session);
     }
@@ -305,6 +308,10 @@ void connection_abandon(struct connection *c)
 static void on_reply(struct session *session, struct session_request *r)
 {
     struct connection *c = connection_of(&session->link);
+    if (c->broken != NULL) {
+        connection_note_lost_reply(c, buf_bytes(&r->reply));
+        return;
+    }
     connection_cork_reply(c, r);
     output_take(&c->output, &r->reply);
 }
@@ -392,7 +399,11 @@ static void on_close(struct session *session)
     output_clear(&c->output);
     count_memory(c);
     connection_update_pause(c);
-    env_conn_close(c->conn);
+    if (c->broken != NULL) {
+        connection_close_broken(c);
+    } else {
+        env_conn_close(c->conn);
+    }
 }
 
 static void destroy(struct session *session)
@@ -412,6 +423,7 @@ static void destroy(struct session *session)
     resp_parser_deinit(&c->parser);
     input_clear(&c->input);
     output_clear(&c->output);
+    mem_free(c->broken);
     mem_free(c);
 }
 
@@ -467,12 +479,11 @@ static void on_ended(struct env_conn *conn)
     session_end_input(&c->session);
 }
 
-/* No reply can be delivered any more, so the connection is closed. */
 static void on_broken(struct env_conn *conn)
 {
     struct connection *c = conn->owner;
     reached("server: connection broken");
-    session_break(&c->session);
+    connection_break(c);
 }
 
 static void on_drained(struct env_conn *conn)
@@ -491,7 +502,9 @@ static void on_closed(struct env_conn *conn)
 {
     struct connection *c = conn->owner;
     c->conn = NULL;
-    session_release(&c->session);
+    if (c->session.is_closing) {
+        session_release(&c->session);
+    }
 }
 
 static const struct env_conn_events socket_events = {

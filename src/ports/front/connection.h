@@ -18,7 +18,8 @@ enum urgency {
 struct connection {
     struct session session;
     struct front *front;
-    struct env_conn *conn; /* NULL once closed() was called, which implies session.is_closing */
+    struct env_conn *conn; /* NULL once closed() was called; it is then closing or broken */
+    struct broken *broken; /* not NULL if the socket is closed, but the commands go on */
     struct zk_client *zk;  /* NULL if the client speaks RESP */
     struct resp_parser parser;
     struct resp_outlined outlined; /* empty except during read() */
@@ -114,6 +115,13 @@ void connection_abandon(struct connection *c);
  * partly sent reply. A second call closes the connection immediately.
  */
 void connection_evict(struct connection *c);
+
+/* broken.c */
+/* Closes the socket, which has broken. The commands that have arrived may go on. */
+void connection_break(struct connection *c);
+/* These two are only for a broken connection. The second follows the close of its session. */
+void connection_note_lost_reply(struct connection *c, struct bytes reply);
+void connection_close_broken(struct connection *c);
 
 /* cork.c */
 bool connection_is_corked(const struct connection *c);

@@ -224,7 +224,7 @@ void front_close_all(struct front *f)
 bool front_is_closed(const struct front *f)
 {
     list_each(link, &f->server->sessions) {
-        if (connection_of(link)->conn != NULL) {
+        if (!connection_of(link)->session.is_released) {
             return false;
         }
     }

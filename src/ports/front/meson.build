@@ -1,6 +1,7 @@
 front_lib = static_library(
     'room_front',
     files(
+        'broken.c',
         'budget.c',
         'connection.c',
         'cork.c',
