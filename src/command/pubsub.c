@@ -12,6 +12,8 @@
 
 /* PUBSUB CHANNELS looks at all channels, so it may match for longer than a message. */
 #define LISTING_STEPS_MAX (4u * (uint64_t)LIMIT_MATCH_STEPS)
+/* It takes about so many for each channel, and again for each byte of its pattern. */
+#define LISTED_TOPIC_STEPS 20u
 /* A change of subscriptions pauses after confirmations of this size (client.names_done). */
 #define PIECE_BYTES (64u * KIB)
 
@@ -32,7 +34,8 @@ static enum command_result numpat_run(struct command_call *call);
     ROW(name, unsubscribe_run, -1, COMMAND_NO_SCRIPT | COMMAND_PUSHES, since)
 #define PUBLISH(name, since)                                                                       \
     ROW(name, publish_run, 3, COMMAND_FAST | COMMAND_PUBLISHES | COMMAND_LINKED, since)
-#define QUESTION(name, run, arity, since) ROW(name, run, arity, 0, since), .container = "pubsub"
+#define QUESTION(name, run, arity, since)                                                          \
+    ROW(name, run, arity, 0, since), .container = "pubsub", .runs_on_any_node = true
 /* A client of Redis Cluster finds the node for a shard channel as for a key. */
 #define SHARD_CHANNELS(last_)                                                                      \
     .form = TOPIC_SHARD_CHANNEL,                                                                   \
@@ -451,6 +454,16 @@ static enum command_result channels_run(struct command_call *call)
     buf_deinit(&l.names);
     return is_whole ? COMMAND_DONE
                     : command_fail(call, "ERR there are too many channels to match or to list");
+}
+
+uint64_t command_pubsub_steps(const struct command_call *call, size_t reply_bytes)
+{
+    if (call->command->handler != channels_run) {
+        return reply_bytes;
+    }
+    uint64_t topics = pubsub_topic_count(call->server->pubsub, command_topic_kind(call->command));
+    uint64_t each = LISTED_TOPIC_STEPS * (1 + (call->arg_count > 2 ? call->args[2].size : 0));
+    return reply_bytes + MIN(topics * each, LISTING_STEPS_MAX);
 }
 
 static enum command_result numsub_run(struct command_call *call)

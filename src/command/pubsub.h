@@ -33,4 +33,7 @@ bool command_fits_subscriber(const struct command *command,
                              const struct client *client,
                              struct buf *reply);
 
+/* Returns about how many steps a subcommand of PUBSUB has taken for a reply of this size. */
+uint64_t command_pubsub_steps(const struct command_call *call, size_t reply_bytes);
+
 #endif

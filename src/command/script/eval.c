@@ -197,11 +197,20 @@ static void run_local(struct evaluation *e, struct command_call *call)
         .acknowledged_replicas = acknowledged_replicas,
         .owner = call->runner,
     };
-    struct command_server server = {.admin = &admin, .info = write_info, .owner = call};
+    struct command_server server = {
+        .admin = &admin,
+        .info = write_info,
+        .owner = call,
+        .pubsub = call->runner->scripts->pubsub,
+    };
     struct client client = {.resp = call->resp, .database = e->database};
+    size_t before = call->reply->size;
     call->server = &server;
     call->client = &client;
     (void)call->command->handler(call);
+    if ((call->command->flags & COMMAND_PUBSUB) != 0) {
+        call->view->execution->work += command_pubsub_steps(call, call->reply->size - before);
+    }
     call->server = NULL;
     call->client = NULL;
     e->database = client.database;
