@@ -309,7 +309,7 @@ static void create_txn(struct node *node)
         .groups = node->groups,
         .level = &node->cluster.level,
         .scripts = &node->scripts,
-        .script_time_ms = &node->settings.script_time_ms,
+        .settings = &node->settings,
         .may_have_lost = &node->cluster.may_have_lost,
         .piece_keys = node->options.piece_keys,
         .census = node->census,

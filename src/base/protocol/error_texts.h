@@ -15,6 +15,8 @@
 #define ERROR_EXEC_ABORTED "EXECABORT Transaction discarded because of: "
 #define ERROR_UNKNOWN_COMMAND "ERR unknown command"
 #define ERROR_UNKNOWN_SUBCOMMAND "ERR unknown subcommand"
+#define ERROR_SCRIPT_TIME "ERR the script ran for more than"
+#define ERROR_SCRIPT_KILLED "ERR Script killed by user"
 #define ERROR_NEEDLESS_AUTH "ERR AUTH"
 /* This stands between the cause of a CLUSTERDOWN and what follows from it. */
 #define ERROR_CONSEQUENCE ", so "

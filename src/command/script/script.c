@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/fiber.h"
+#include "base/protocol/error_texts.h"
 #include "base/protocol/resp_writer.h"
 #include "base/units.h"
 #include "security/acl/rights.h"
@@ -22,10 +23,11 @@
 #define PROGRAM_VERSION 1u
 /* This version ends with the rights of the script's user, and their size in four bytes. */
 #define PROGRAM_VERSION_RESTRICTED 2u
-/* The size of the function, the digest, the function and the text follow these two bytes. */
+/* The size of the function precedes the digest. The function and the text follow it. */
 enum program_field {
     PROGRAM_AT_VERSION = 0,
     PROGRAM_AT_FLAGS = 1,
+    PROGRAM_AT_DIGEST = 6,
 };
 
 _Static_assert(SANDBOX_STACK_BYTES <= FIBER_DEEP_BYTES, "scripts run on deep fibers");
@@ -204,12 +206,12 @@ enum script_end script_end(struct script *script, enum sandbox_result result, st
     }
     if (script->is_killed) {
         resp_write_errorf(reply,
-                          "ERR Script killed by user with %s KILL; nothing was changed",
+                          ERROR_SCRIPT_KILLED " with %s KILL; nothing was changed",
                           script->function.size > 0 ? "FUNCTION" : "SCRIPT");
     } else if (script->is_out_of_time) {
         resp_write_errorf(reply,
-                          "ERR the script ran for more than %u ms (see busy-reply-threshold); "
-                          "nothing was changed",
+                          ERROR_SCRIPT_TIME " %u ms (see busy-reply-threshold); "
+                                            "nothing was changed",
                           (unsigned)script->time_limit_ms);
     }
     return script->is_killed || script->is_out_of_time ? SCRIPT_KILLED : SCRIPT_STOPPED;
@@ -241,6 +243,16 @@ bool script_is_by_name(const struct command *command, struct bytes last_arg)
     unsigned flags = 0;
     return command->preparation == PREPARE_FCALL &&
            script_program_read(last_arg, &program, &flags, &rights) && program.text.size == 0;
+}
+
+uint64_t script_mark(const struct command *command, const struct bytes *args, size_t arg_count)
+{
+    struct bytes prepared = args[arg_count - 1];
+    if (command->preparation == PREPARE_FCALL ||
+        prepared.size < PROGRAM_AT_DIGEST + SANDBOX_DIGEST_BYTES) {
+        return omap_hash(args[1], 0);
+    }
+    return get_u64_le(prepared.data + PROGRAM_AT_DIGEST);
 }
 
 void script_program_restrict(struct buf *program, struct bytes rights)

@@ -144,6 +144,8 @@ void script_program_append(struct buf *out, const struct sandbox_program *progra
 void script_program_append_by_name(struct buf *out);
 /* Returns true if the command is an FCALL whose last argument is such a program. */
 bool script_is_by_name(const struct command *command, struct bytes last_arg);
+/* Returns a number that tells a prepared script or function from most others. */
+uint64_t script_mark(const struct command *command, const struct bytes *args, size_t arg_count);
 /* Adds the rights of the script's user, so that the node that runs it need not know the users. */
 void script_program_restrict(struct buf *program, struct bytes rights);
 /* Only the gateway could act on no-cluster, so its bit tells the runner of CLIENT NO-TOUCH. */

@@ -137,7 +137,8 @@ struct txn_plan {
     bool is_large;     /* GATEWAY over all groups, with rows that are fetched as they are needed */
     bool is_bulk;      /* It is large only because of a bulk write. */
     uint64_t bytes;    /* of its commands and watched keys */
-    bool may_combine;  /* It would do the same as a part of another transaction (COMBINE-2). */
+    uint64_t script_mark; /* a hash of the names of its scripts */
+    bool may_combine;     /* It would do the same as a part of another transaction (COMBINE-2). */
     uint8_t resp;
     uint64_t seed; /* random seed for RANDOMKEY and for commands that run here */
     /* The plan goes by the slot table as it was with so many groups, and says so in each call. */
@@ -293,8 +294,9 @@ struct txn {
     bool is_strict;
     bool is_carrier;
     bool is_snapshot; /* All that this attempt has read was true when its reads were submitted. */
-    bool must_grow;   /* Its next plan is large. */
-    bool is_resized;  /* It has gone from a direct plan to a large one, or back, for its size. */
+    uint32_t script_time_ms; /* of its last run of scripts, or 0 */
+    bool must_grow;          /* Its next plan is large. */
+    bool is_resized; /* It has gone from a direct plan to a large one, or back, for its size. */
     uint8_t resp;
     uint32_t writer; /* of the client's pipeline */
     uint16_t pass;   /* likewise */
@@ -351,6 +353,14 @@ struct txn_closing {
     uint32_t next_end;   /* likewise for END */
 };
 
+/* The gateway remembers so many transactions whose scripts the default limit has stopped. */
+#define TXN_SLOW_SCRIPTS 32u
+
+struct txn_slow_script {
+    uint64_t mark;
+    uint32_t time_ms; /* for its next run; 0 if the place is free */
+};
+
 struct txn_manager {
     struct env *env;
     struct router *router;
@@ -384,6 +394,8 @@ struct txn_manager {
     struct txn_closing closing;
     struct txn_due recovery_due;
     struct txn_due watermark_due;
+    struct txn_slow_script slow_scripts[TXN_SLOW_SCRIPTS];
+    uint64_t slow_script_count; /* ever, so that the oldest is replaced */
     struct buf scratch;
     uint32_t *place_of_group; /* scratch [slots->group_max + 1], zeros between calls */
 };
@@ -551,8 +563,6 @@ void txn_begin(struct txn *t);
 bool txn_is_dropped(struct txn *t);
 /* Gives a transaction that is making progress the whole request timeout anew. */
 void txn_extend_deadline(struct txn *t);
-/* Returns the time that the scripts of a transaction may take. */
-uint32_t txn_script_time_ms(const struct txn_manager *m);
 /* Makes a carrier leave the lock queues, and ends it unless it may still commit. May free t. */
 void txn_stop_waiting(struct txn *t);
 /* Returns the txn for which a request stands in a client's pipeline, or NULL. */
@@ -765,5 +775,13 @@ void txn_stale_begin(struct txn *t);
 void txn_stale_ask(struct txn *t, struct call_request *request);
 void txn_stale_answered(struct txn *t, const struct call *c);
 void txn_stale_judge(struct txn *t);
+
+/* script_time.c */
+/* Returns the time that the scripts of a transaction may take, unless they have run out before. */
+uint32_t txn_script_time_ms(const struct txn_manager *m);
+/* Returns the time for the next run of these scripts. */
+uint32_t txn_choose_script_time(struct txn *t);
+/* Call this with the reply of a transaction that has run scripts, if that is an error. */
+void txn_note_script_error(struct txn *t, struct bytes reply);
 
 #endif

@@ -21,6 +21,7 @@ txn_lib = static_library(
         'read.c',
         'replan.c',
         'report.c',
+        'script_time.c',
         'stale.c',
         'standby.c',
         'txn.c',

@@ -443,7 +443,10 @@ static void find_kinds(struct txn_plan *plan, struct txn_manager *m, const struc
         plan->has_whole |= command_is_of_databases(c->command);
         plan->has_walk |= whole_walks(c->command);
         plan->has_blocking |= (c->command->flags & COMMAND_BLOCKING) != 0;
-        plan->has_script |= (c->command->flags & COMMAND_SCRIPT) != 0;
+        if ((c->command->flags & COMMAND_SCRIPT) != 0) {
+            plan->has_script = true;
+            plan->script_mark += script_mark(c->command, c->args, c->arg_count);
+        }
         plan->has_function |= script_is_by_name(c->command, c->args[c->arg_count - 1]);
         plan->has_bulk |= is_bulk_write(c->command, c->args, c->arg_count);
         plan->is_reading &= (c->command->flags & COMMAND_READ) != 0 && !plan->has_walk;

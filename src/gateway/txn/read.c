@@ -101,7 +101,7 @@ static void append_work(struct txn *t,
     }
     work.command_count = (uint32_t)t->plan.command_count;
     work.body = buf_bytes(&t->plan.flat);
-    work.time_ms = txn_script_time_ms(t->m);
+    work.time_ms = txn_choose_script_time(t);
     struct script_request request = {.work = work};
     txn_name_witness(t->m, group->group, &request);
     script_request_append(out, &request);

@@ -324,6 +324,9 @@ void txn_finish(struct txn *t, enum txn_outcome outcome)
         m->stats->keyspace_hits += t->fetched.lookups.hits;
         m->stats->keyspace_misses += t->fetched.lookups.misses;
     }
+    if (t->script_time_ms != 0 && reply_is_error(buf_bytes(request->replies))) {
+        txn_note_script_error(t, buf_bytes(request->replies));
+    }
     if (t->is_barrier_up) {
         router_end_barrier(m->router, &t->barrier);
     }
@@ -466,15 +469,6 @@ void txn_extend_deadline(struct txn *t)
     if (t->phase != TXN_PHASE_ANSWERED && t->attempts < TXN_PATIENT_ATTEMPTS) {
         set_deadline(t);
     }
-}
-
-uint32_t txn_script_time_ms(const struct txn_manager *m)
-{
-    if (m->options.script_time_ms == NULL) {
-        return m->options.scripts != NULL ? m->options.scripts->time_limit_ms : 0;
-    }
-    uint64_t time_ms = *m->options.script_time_ms;
-    return time_ms == 0 || time_ms > UINT32_MAX ? UINT32_MAX : (uint32_t)time_ms;
 }
 
 static void on_barrier(struct router_request *request)

@@ -32,6 +32,7 @@
 #define TXN_RECOVERY_HEARD_TRIPS 40u
 
 struct census;
+struct settings;
 struct txn_manager;
 
 struct txn_options {
@@ -45,8 +46,7 @@ struct txn_options {
     const uint32_t *level;
     const bool *may_have_lost; /* Some group may have lost entries (RECOVER-5); may be NULL. */
     struct scripts *scripts;   /* borrowed; NULL if no script is ever submitted */
-    /* This is borrowed. It is the time of a script, where 0 is no limit; NULL means the default. */
-    const uint64_t *script_time_ms;
+    const struct settings *settings; /* borrowed, for the time of scripts; NULL for the default */
     /* If not 0, a piece has about this many keys, and a transaction with more is large. */
     uint32_t piece_keys;
     const struct census *census;            /* borrowed; may be NULL */

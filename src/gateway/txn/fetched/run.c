@@ -404,7 +404,7 @@ void txn_gateway_run_once(struct txn *t)
         .scripts = o->scripts,
         .run = run_for_script,
         .is_out_of_memory = is_out_of_memory,
-        .time_limit_ms = txn_script_time_ms(t->m),
+        .time_limit_ms = t->plan.has_script ? txn_choose_script_time(t) : 0,
         .granted_us = t->run != NULL ? t->run->granted_us : 0,
         .first_time_ms = f->runner.first_time_ms,
     };
