@@ -121,6 +121,7 @@ enum level {
     LEVEL_HOLDS = 25,          /* Health reports count why writes have waited. */
     LEVEL_OPTION_EDITS = 25,   /* DIR/node notes edits, and keyspace events' flags have an age. */
     LEVEL_TRACED_WRITES = 25,  /* A script's trace names the keys that it has written. */
+    LEVEL_SHORT_SCORES = 25,   /* Replies have scores in their shortest form. */
     LEVEL_NEWEST = LEVEL_SWITCHOVER,
 };
 

@@ -7,6 +7,7 @@ base_lib = static_library(
         'crc.c',
         'deadlines.c',
         'decimal.c',
+        'decimal_double.cc',
         'distinct.c',
         'escape.c',
         'fiber.c',
@@ -23,6 +24,7 @@ base_lib = static_library(
         'yield.c',
     ),
     include_directories: root_inc,
+    implicit_include_directories: false, # This folder's endian.h would hide the system's.
     dependencies: [isal_dep, xxhash_dep],
 )
 base_dep = declare_dependency(

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/decimal.h"
+#include "base/decimal_double.h"
 
 /* "%.17g" writes an integer below this without an exponent. */
 #define PLAIN_DOUBLE_END 1e17
@@ -159,6 +160,13 @@ void resp_write_push(struct buf *out, int version, size_t count)
 }
 
 void resp_write_double(struct buf *out, int version, double value)
+{
+    ensure(is_version(version));
+    char text[DECIMAL_DOUBLE_BYTES];
+    resp_write_double_text(out, version, bytes_of(text, decimal_of_double(value, text)));
+}
+
+void resp_write_double_17(struct buf *out, int version, double value)
 {
     ensure(is_version(version));
     char text[40];

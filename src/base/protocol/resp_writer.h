@@ -40,10 +40,12 @@ void resp_write_set(struct buf *out, int version, size_t count);
 void resp_write_push(struct buf *out, int version, size_t count);
 
 /*
- * Writes value as "%.17g", inf, -inf or nan; in RESP2 as a bulk string. It never writes "-nan",
- * because all nodes must produce the same bytes.
+ * Writes the shortest text of the value, inf, -inf or nan; in RESP2 as a bulk string. It never
+ * writes "-nan", because all nodes must produce the same bytes.
  */
 void resp_write_double(struct buf *out, int version, double value);
+/* Writes "%.17g" instead, as groups do below LEVEL_SHORT_SCORES. */
+void resp_write_double_17(struct buf *out, int version, double value);
 /* Works like resp_write_double for a number that the caller has formatted. */
 void resp_write_double_text(struct buf *out, int version, struct bytes text);
 /* In RESP2 a boolean becomes the integer 0 or 1. */

@@ -5,6 +5,7 @@
 #include <sha1.h>
 #include <stdio.h>
 
+#include "base/decimal_double.h"
 #include "base/redis_version.h"
 #include "command/sandbox/functions.h"
 #include "command/sandbox/interpreter.h"
@@ -44,14 +45,8 @@ void redis_require(lua_State *L, bool holds, const char *text)
 /* Lua's own conversion would keep only 14 digits. */
 static void replace_number_by_text(lua_State *L, int index)
 {
-    double number = lua_tonumber(L, index);
-    char text[32];
-    if (fabs(number) < 1e17 && number == (double)(int64_t)number && number != 0) {
-        (void)snprintf(text, sizeof text, "%" PRId64, (int64_t)number);
-    } else {
-        (void)snprintf(text, sizeof text, "%.17g", number);
-    }
-    lua_pushstring(L, text);
+    char text[DECIMAL_DOUBLE_BYTES];
+    lua_pushlstring(L, text, decimal_of_double(lua_tonumber(L, index), text));
     lua_replace(L, index);
     run_spend(NUMBER_WORK);
 }

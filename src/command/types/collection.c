@@ -2,6 +2,7 @@
 
 #include <math.h>
 
+#include "base/level.h"
 #include "base/protocol/resp_writer.h"
 #include "command/argument.h"
 #include "command/types/number.h"
@@ -174,7 +175,8 @@ void collection_write(struct collection *c, struct bytes element)
 static void write_score(struct collection *c, int resp, double score)
 {
     if (collection_reply_fits(c, 0) && pages_spend(&c->tree.pages, NUMBER_FORMAT_WORK)) {
-        resp_write_double(c->call->reply, resp, score);
+        (c->call->level >= LEVEL_SHORT_SCORES ? resp_write_double
+                                              : resp_write_double_17)(c->call->reply, resp, score);
     }
 }
 
