@@ -26,6 +26,19 @@ static uint32_t copies(void *owner)
     return map_copies(node->cluster.map);
 }
 
+/* A library may send the same at each connect, so most such lines are only for debugging. */
+static void note_ignored(void *owner, const char *name, const char *reason)
+{
+    struct node *node = owner;
+    uint64_t bit = UINT64_C(1) << omap_hash(bytes_of_text(name), 0) % 64;
+    env_log(node->env,
+            (node->ignored_settings & bit) == 0 ? ENV_LEVEL_WARNING : ENV_LEVEL_DEBUG,
+            "config_ignored name=%s: %s",
+            name,
+            reason);
+    node->ignored_settings |= bit;
+}
+
 uint64_t node_applied_entries(void *owner)
 {
     const struct node *node = owner;
@@ -113,6 +126,7 @@ void node_admin_init(struct node *node)
         .applied_entries = node_applied_entries,
         .role = node_role,
         .clients_max = clients_max,
+        .note_ignored = note_ignored,
         .reset_stats = reset_stats,
         .stop = node_want_stop,
         .owner = node,

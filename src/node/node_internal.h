@@ -125,6 +125,7 @@ struct node {
     struct last_backup last_backup;
     struct last_backup refused_loss;
     struct last_backup last_delta;
+    uint64_t ignored_settings; /* a bit for the hash of each that the log has warned of */
     struct disk disk;
     struct disk_limit disk_limit;
     uint64_t disk_limit_looks; /* disk.watch.looks when writes last got a budget */

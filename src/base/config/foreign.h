@@ -1,5 +1,4 @@
-/* The directives of Redis and Valkey that have no meaning here. It is private to src/base/config.
- */
+/* The directives of Redis and Valkey that have no meaning here. */
 #ifndef CONFIG_FOREIGN_H
 #define CONFIG_FOREIGN_H
 

@@ -53,6 +53,8 @@ struct command_admin {
     enum replication_role (*role)(const void *owner); /* NULL stands for a master. */
     /* Returns how many clients the limit of open files allows. It may be NULL. */
     uint32_t (*clients_max)(void *owner);
+    /* Logs that a CONFIG SET has had no effect. It may be NULL. */
+    void (*note_ignored)(void *owner, const char *name, const char *reason);
     /* Resets the counters of INFO. */
     void (*reset_stats)(void *owner);
     /*

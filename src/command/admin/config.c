@@ -2,6 +2,7 @@
 #include "command/admin/config.h"
 
 #include "base/assert.h"
+#include "base/config/foreign.h"
 #include "base/glob.h"
 #include "base/level.h"
 #include "base/protocol/resp_writer.h"
@@ -182,10 +183,26 @@ static enum command_result get_run(struct command_call *call)
 
 /* ---- SET ------------------------------------------------------------------------------------- */
 
+/* No name of a setting is longer. */
+#define NAME_BYTES_MAX 64u
+
 struct pair {
-    const struct setting *setting;
+    const struct setting *setting; /* NULL if it has no effect here */
     int64_t value;
+    const char *reason; /* why it has none */
 };
+
+/* Returns why a directive of Redis is only ignored in a file, or NULL. */
+static const char *reason_to_ignore(struct bytes name)
+{
+    char word[NAME_BYTES_MAX + 1] = "";
+    if (name.size > NAME_BYTES_MAX || memchr(name.data, 0, name.size) != NULL) {
+        return NULL;
+    }
+    (void)bytes_copy(word, name);
+    const struct foreign *f = foreign_find(word);
+    return f != NULL && !f->is_refused ? f->reason : NULL;
+}
 
 static bool set_fail(struct command_call *call, struct bytes name, const char *problem)
 {
@@ -202,6 +219,10 @@ static bool find_settings(struct command_call *call, struct pair *pairs, size_t 
     for (size_t i = 0; i < count; i++) {
         struct bytes name = call->args[2 + 2 * i];
         const struct setting *s = port_setting(port_mode_of(call), name);
+        pairs[i] = (struct pair){.reason = s == NULL ? reason_to_ignore(name) : NULL};
+        if (pairs[i].reason != NULL) {
+            continue;
+        }
         if (s == NULL) {
             resp_write_errorf(call->reply,
                               "ERR Unknown option or number of arguments for CONFIG SET - '%s'",
@@ -230,10 +251,13 @@ static bool read_values(struct command_call *call, struct pair *pairs, size_t co
         struct setting_value value = {0};
         const struct setting *s = pairs[i].setting;
         struct bytes text = call->args[3 + 2 * i];
-        if (!setting_accepts(s, admin_of(call), text, &value)) {
+        if (s == NULL || setting_accepts(s, admin_of(call), text, &value)) {
+            pairs[i].value = value.number;
+        } else if (s->only_tunes && value.is_valid) {
+            pairs[i] = (struct pair){.reason = s->hint};
+        } else {
             return set_fail(call, bytes_of_text(s->name), value.problem);
         }
-        pairs[i].value = value.number;
     }
     return true;
 }
@@ -241,7 +265,7 @@ static bool read_values(struct command_call *call, struct pair *pairs, size_t co
 static bool has_tls(const struct pair *pairs, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        if (pairs[i].setting->change == SETTING_TLS) {
+        if (pairs[i].setting != NULL && pairs[i].setting->change == SETTING_TLS) {
             return true;
         }
     }
@@ -253,7 +277,7 @@ static const char *read_tls_value(const struct command_call *call,
                                   struct bytes text,
                                   struct tls_settings *settings)
 {
-    if (s->change != SETTING_TLS) {
+    if (s == NULL || s->change != SETTING_TLS) {
         return "set it apart from the settings of TLS";
     }
     if (admin_of(call)->change_tls == NULL) {
@@ -274,7 +298,9 @@ static bool set_tls(struct command_call *call, const struct pair *pairs, size_t 
         const struct setting *s = pairs[i].setting;
         const char *problem = read_tls_value(call, s, call->args[3 + 2 * i], &settings);
         if (problem != NULL) {
-            return set_fail(call, bytes_of_text(s->name), problem);
+            return set_fail(call,
+                            s != NULL ? bytes_of_text(s->name) : call->args[2 + 2 * i],
+                            problem);
         }
     }
     /* Paths and passphrases belong to one machine, but all its nodes serve the same port. */
@@ -339,13 +365,21 @@ static bool fits_multi(struct command_call *call, const struct pair *pairs, size
 {
     for (size_t i = 0; i < count; i++) {
         const struct setting *s = pairs[i].setting;
-        if (s->change == SETTING_CLUSTER && call->client->is_executing &&
+        if (s != NULL && s->change == SETTING_CLUSTER && call->client->is_executing &&
             (uint64_t)pairs[i].value !=
                 evict_settings_get(setting_maxmemory(admin_of(call)), s->field)) {
             return set_fail(call, bytes_of_text(s->name), "it cannot be changed inside MULTI");
         }
     }
     return true;
+}
+
+static void warn_of_ignored(const struct command_call *call, struct bytes name, const char *reason)
+{
+    const struct command_admin *admin = admin_of(call);
+    if (admin->note_ignored != NULL) {
+        admin->note_ignored(admin->owner, argument_shown(name).text, reason);
+    }
 }
 
 /* CONFIG SET is all or nothing: every value is checked before the first is set. */
@@ -369,6 +403,10 @@ static enum command_result set_run(struct command_call *call)
         return COMMAND_ERROR;
     }
     for (size_t i = 0; i < count; i++) {
+        if (pairs[i].setting == NULL) {
+            warn_of_ignored(call, call->args[2 + 2 * i], pairs[i].reason);
+            continue;
+        }
         setting_apply(pairs[i].setting, admin_of(call), pairs[i].value);
         if (pairs[i].setting->goes_by_pubsub && call->server->pubsub != NULL) {
             pubsub_share_event_flags(call->server->pubsub, (uint32_t)pairs[i].value);

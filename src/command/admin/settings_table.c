@@ -92,22 +92,20 @@ static void show_order(const struct command_admin *admin, struct buf *out)
 #define HINT_SAVE "every acknowledged write is on disk already, there is nothing to schedule"
 #define HINT_REPLICAS "a write is acknowledged by a majority of its group's replicas, always"
 #define HINT_EVENTS "key misses (m) are not announced, because reads are not logged"
+#define HINT_OUTPUT "only the hard limit of pubsub can change, from 1 to that of normal"
 #define HINT_WORK "this server works without it"
 
 /* clang-format off */
-#define FIXED_TEXT(name_, value_, hint_)                                                           \
-    {.name = (name_), .type = SETTING_TEXT, .value = (value_), .hint = (hint_)}
-#define FIXED_YES_NO(name_, value_, hint_)                                                         \
-    {.name = (name_), .type = SETTING_YES_NO, .value = (value_), .hint = (hint_)}
-#define FIXED_NUMBER(name_, value_, min_, max_, hint_)                                             \
-    {.name = (name_), .type = SETTING_NUMBER, .value = (value_), .min = (min_), .max = (max_),     \
-     .hint = (hint_)}
-#define FIXED_MEMORY(name_, value_, min_, hint_)                                                   \
-    {.name = (name_), .type = SETTING_MEMORY, .value = (value_), .min = (min_), .max = INT64_MAX,  \
-     .hint = (hint_)}
-#define FIXED_CHOICE(name_, value_, choices_, hint_)                                               \
-    {.name = (name_), .type = SETTING_CHOICE, .value = (value_), .choices = (choices_),            \
-     .hint = (hint_)}
+#define TUNING(name_, type_, value_, hint_)                                                        \
+    .name = (name_), .type = (type_), .value = (value_), .hint = (hint_), .only_tunes = true
+#define TUNING_TEXT(name_, value_, hint_) {TUNING(name_, SETTING_TEXT, value_, hint_)}
+#define TUNING_YES_NO(name_, value_, hint_) {TUNING(name_, SETTING_YES_NO, value_, hint_)}
+#define TUNING_NUMBER(name_, value_, min_, max_, hint_)                                            \
+    {TUNING(name_, SETTING_NUMBER, value_, hint_), .min = (min_), .max = (max_)}
+#define TUNING_MEMORY(name_, value_, min_, hint_)                                                  \
+    {TUNING(name_, SETTING_MEMORY, value_, hint_), .min = (min_), .max = INT64_MAX}
+#define TUNING_CHOICE(name_, value_, choices_, hint_)                                              \
+    {TUNING(name_, SETTING_CHOICE, value_, hint_), .choices = (choices_)}
 #define IMMUTABLE(name_, value_)                                                                   \
     {.name = (name_), .change = SETTING_IMMUTABLE, .value = (value_)}
 #define SHOWN(name_, change_, show_)                                                               \
@@ -190,7 +188,7 @@ const struct setting setting_table[] = {
     TLS("tls-peer-key-file", TLS_PEER_KEY_FILE),
     TLS("tls-peer-key-file-pass", TLS_PEER_KEY_FILE_PASS),
     TLS("tls-protocols", TLS_PROTOCOLS),
-    FIXED_YES_NO("tls-session-caching", "no", "a resumed session would skip the certificates"),
+    TUNING_YES_NO("tls-session-caching", "no", "a resumed session would skip the certificates"),
 
     /* How the process runs. */
     IMMUTABLE("always-show-logo", "no"),
@@ -212,11 +210,12 @@ const struct setting setting_table[] = {
 
     /* Limits. */
     {.name = "client-output-buffer-limit", .type = SETTING_OUTPUT, .change = SETTING_LIVE,
-     .show = show_output_limit, .offset = offsetof(struct settings, subscriber_bytes)},
+     .show = show_output_limit, .offset = offsetof(struct settings, subscriber_bytes),
+     .hint = HINT_OUTPUT, .only_tunes = true},
     {.name = "client-query-buffer-limit", .type = SETTING_MEMORY, .number = LIMIT_COMMAND_BYTES,
-     .min = BULK_BYTES_MIN, .max = INT64_MAX, .hint = HINT_LIMIT},
+     .min = BULK_BYTES_MIN, .max = INT64_MAX, .hint = HINT_LIMIT, .only_tunes = true},
     {.name = "proto-max-bulk-len", .type = SETTING_MEMORY, .number = LIMIT_VALUE_BYTES,
-     .min = BULK_BYTES_MIN, .max = INT64_MAX, .hint = HINT_LIMIT},
+     .min = BULK_BYTES_MIN, .max = INT64_MAX, .hint = HINT_LIMIT, .only_tunes = true},
     LIVE("tcp-keepalive", keepalive_s, 0, INT_MAX_32, KEEPALIVE_S_MAX,
          "Linux takes at most 32767 seconds"),
 
@@ -231,50 +230,50 @@ const struct setting setting_table[] = {
     /* Memory. */
     {.name = "maxmemory", .type = SETTING_MEMORY, .change = SETTING_CLUSTER,
      .field = EVICT_FIELD_MAX_BYTES, .max = INT64_MAX},
-    FIXED_MEMORY("maxmemory-clients", "0", 0, "see --buffer-memory"),
+    TUNING_MEMORY("maxmemory-clients", "0", 0, "see --buffer-memory"),
     {.name = "maxmemory-databases", .type = SETTING_DATABASES, .change = SETTING_CLUSTER,
      .field = EVICT_FIELD_DATABASES},
     {.name = "maxmemory-policy", .type = SETTING_POLICY, .change = SETTING_CLUSTER,
      .field = EVICT_FIELD_POLICY,
      .choices = "volatile-lru, volatile-lfu, volatile-random, volatile-ttl, allkeys-lru, "
                 "allkeys-lfu, allkeys-random, noeviction"},
-    FIXED_NUMBER("maxmemory-samples", "5", 1, INT_MAX_32, HINT_EVICTION),
-    FIXED_NUMBER("lfu-decay-time", "1", 0, INT_MAX_32, HINT_EVICTION),
-    FIXED_NUMBER("lfu-log-factor", "10", 0, INT_MAX_32, HINT_EVICTION),
-    FIXED_YES_NO("activedefrag", "no", HINT_WORK),
-    FIXED_YES_NO("lazyfree-lazy-eviction", "yes", "memory is never freed while others wait"),
-    FIXED_YES_NO("lazyfree-lazy-expire", "yes", "memory is never freed while others wait"),
-    FIXED_YES_NO("lazyfree-lazy-server-del", "yes", "memory is never freed while others wait"),
-    FIXED_YES_NO("lazyfree-lazy-user-del", "yes", "memory is never freed while others wait"),
-    FIXED_YES_NO("lazyfree-lazy-user-flush", "yes", "FLUSHALL takes constant time"),
+    TUNING_NUMBER("maxmemory-samples", "5", 1, INT_MAX_32, HINT_EVICTION),
+    TUNING_NUMBER("lfu-decay-time", "1", 0, INT_MAX_32, HINT_EVICTION),
+    TUNING_NUMBER("lfu-log-factor", "10", 0, INT_MAX_32, HINT_EVICTION),
+    TUNING_YES_NO("activedefrag", "no", HINT_WORK),
+    TUNING_YES_NO("lazyfree-lazy-eviction", "yes", "memory is never freed while others wait"),
+    TUNING_YES_NO("lazyfree-lazy-expire", "yes", "memory is never freed while others wait"),
+    TUNING_YES_NO("lazyfree-lazy-server-del", "yes", "memory is never freed while others wait"),
+    TUNING_YES_NO("lazyfree-lazy-user-del", "yes", "memory is never freed while others wait"),
+    TUNING_YES_NO("lazyfree-lazy-user-flush", "yes", "FLUSHALL takes constant time"),
 
     /* Background work. */
-    FIXED_NUMBER("hz", "10", INT32_MIN, INT_MAX_32, HINT_WORK),
-    FIXED_YES_NO("dynamic-hz", "yes", HINT_WORK),
-    FIXED_NUMBER("active-expire-effort", "1", 1, 10, HINT_WORK),
+    TUNING_NUMBER("hz", "10", INT32_MIN, INT_MAX_32, HINT_WORK),
+    TUNING_YES_NO("dynamic-hz", "yes", HINT_WORK),
+    TUNING_NUMBER("active-expire-effort", "1", 1, 10, HINT_WORK),
 
     /* Durability. */
-    FIXED_YES_NO("appendonly", "yes", HINT_LOG),
-    FIXED_CHOICE("appendfsync", "always", "everysec, always, no", HINT_LOG),
-    FIXED_YES_NO("no-appendfsync-on-rewrite", "no", HINT_LOG),
-    FIXED_TEXT("save", "", HINT_SAVE),
-    FIXED_YES_NO("stop-writes-on-bgsave-error", "yes", "a write that cannot be kept is refused"),
+    TUNING_YES_NO("appendonly", "yes", HINT_LOG),
+    TUNING_CHOICE("appendfsync", "always", "everysec, always, no", HINT_LOG),
+    TUNING_YES_NO("no-appendfsync-on-rewrite", "no", HINT_LOG),
+    TUNING_TEXT("save", "", HINT_SAVE),
+    TUNING_YES_NO("stop-writes-on-bgsave-error", "yes", "a write that cannot be kept is refused"),
     {.name = "copies", .type = SETTING_TEXT, .show = show_copies,
      .hint = "that moves data, and has its own command: DOUGONG COPIES 3|5"},
-    FIXED_NUMBER("min-replicas-to-write", "0", 0, INT_MAX_32, HINT_REPLICAS),
-    FIXED_NUMBER("min-replicas-max-lag", "10", 0, INT_MAX_32, HINT_REPLICAS),
+    TUNING_NUMBER("min-replicas-to-write", "0", 0, INT_MAX_32, HINT_REPLICAS),
+    TUNING_NUMBER("min-replicas-max-lag", "10", 0, INT_MAX_32, HINT_REPLICAS),
 
     /* Users. */
     {.name = "requirepass", .change = SETTING_PASSWORD, .show = show_password,
      .hint = "set it by itself, and outside MULTI"},
     LIVE("acllog-max-len", acllog_max_len, 0, INT64_MAX, LIMIT_DENIALS, HINT_LIMIT),
-    FIXED_CHOICE("acl-pubsub-default", "resetchannels", "allchannels, resetchannels",
-                 "give each user the rule allchannels"),
+    {.name = "acl-pubsub-default", .type = SETTING_CHOICE, .value = "resetchannels",
+     .choices = "allchannels, resetchannels", .hint = "give each user the rule allchannels"},
     IMMUTABLE("aclfile", ""),
 
     /* Features that are not implemented. */
-    FIXED_TEXT("masterauth", "", "nodes know each other by their certificates"),
-    FIXED_YES_NO("protected-mode", "no", "see --insecure"),
+    TUNING_TEXT("masterauth", "", "nodes know each other by their certificates"),
+    {.name = "protected-mode", .type = SETTING_YES_NO, .value = "no", .hint = "see --insecure"},
     {.name = NULL},
 };
 /* clang-format on */
@@ -481,9 +480,8 @@ static bool parse_class(struct bytes *text, struct setting_value *out)
     bool is_possible =
         kind == PUBSUB ? hard > 0 && hard <= most : hard == (kind == NORMAL ? most : 0);
     if (!is_possible || soft != 0 || seconds != 0) {
-        return fail(out, "only the hard limit of pubsub can change, from 1 to that of normal");
-    }
-    if (kind == PUBSUB) {
+        out->is_valid = true;
+    } else if (kind == PUBSUB) {
         out->number = hard;
     }
     return true;
@@ -495,7 +493,8 @@ static bool parse_output(struct bytes text, struct setting_value *out)
     while (is_good && text.size > 0) {
         is_good = parse_class(&text, out);
     }
-    return is_good;
+    out->is_valid = out->is_valid && is_good;
+    return out->is_valid ? fail(out, HINT_OUTPUT) : is_good;
 }
 
 /* Parses text according to the setting's type. For SETTING_TEXT, out->number is meaningless. */
@@ -585,6 +584,7 @@ bool setting_accepts(const struct setting *s,
     bool is_refused = s->change == SETTING_LIVE ? s->limit > 0 && out->number > s->limit
                                                 : !is_its_value(s, admin, text, out->number);
     if (is_refused) {
+        out->is_valid = true;
         return fail(out, "%s", s->hint != NULL ? s->hint : "it cannot be changed in this server");
     }
     return s->offset != offsetof(struct settings, max_clients) || has_files_for(admin, out);

@@ -48,6 +48,7 @@ struct setting {
     const char *name;
     enum setting_type type;
     enum setting_change change;
+    bool only_tunes;        /* CONFIG SET takes a valid value that this server lacks, in vain. */
     bool goes_by_pubsub;    /* A LIVE one then reaches all nodes, in order with their messages. */
     const char *value;      /* the constant value, or NULL */
     const char *choices;    /* separated by ", " */
@@ -66,6 +67,7 @@ struct setting {
 struct setting_value {
     int64_t number;                      /* for setting_apply, if the text is accepted */
     char problem[SETTING_PROBLEM_BYTES]; /* why it is not */
+    bool is_valid;                       /* It is not, although Redis would take it. */
 };
 
 /* The table ends with a setting whose name is NULL. */
