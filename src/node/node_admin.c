@@ -39,6 +39,12 @@ static void note_ignored(void *owner, const char *name, const char *reason)
     node->ignored_settings |= bit;
 }
 
+static void note_save(void *owner)
+{
+    struct node *node = owner;
+    node->last_save_ms = env_time_ms(node->env);
+}
+
 uint64_t node_applied_entries(void *owner)
 {
     const struct node *node = owner;
@@ -127,6 +133,7 @@ void node_admin_init(struct node *node)
         .role = node_role,
         .clients_max = clients_max,
         .note_ignored = note_ignored,
+        .note_save = note_save,
         .reset_stats = reset_stats,
         .stop = node_want_stop,
         .owner = node,

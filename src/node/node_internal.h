@@ -125,6 +125,7 @@ struct node {
     struct last_backup last_backup;
     struct last_backup refused_loss;
     struct last_backup last_delta;
+    uint64_t last_save_ms;     /* when a client of this node last sent SAVE or BGSAVE, or 0 */
     uint64_t ignored_settings; /* a bit for the hash of each that the log has warned of */
     struct disk disk;
     struct disk_limit disk_limit;

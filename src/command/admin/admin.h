@@ -55,6 +55,8 @@ struct command_admin {
     uint32_t (*clients_max)(void *owner);
     /* Logs that a CONFIG SET has had no effect. It may be NULL. */
     void (*note_ignored)(void *owner, const char *name, const char *reason);
+    /* Notes a SAVE or BGSAVE for the doctor. It may be NULL. */
+    void (*note_save)(void *owner);
     /* Resets the counters of INFO. */
     void (*reset_stats)(void *owner);
     /*

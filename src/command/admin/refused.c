@@ -1,5 +1,5 @@
 /*
- * Redis commands that Dougong refuses, each with a hint. Replication, failover and saving are
+ * Redis commands that Dougong refuses, each with a hint. Replication and failover are
  * automatic under Raft, and the other commands have no meaning in this cluster. COMMAND hides them
  * all, so a client that checks for one sees that it is unavailable.
  */
@@ -18,9 +18,6 @@ static enum command_result module_list_run(struct command_call *call);
 #define HINT_REPLICAS                                                                              \
     "ERR replicas follow their leaders by themselves here; see DOUGONG NODES and DOUGONG GROUPS; " \
     "'dougong import --follow' copies a running Redis"
-#define HINT_SAVE                                                                                  \
-    "ERR every acknowledged write is on disk already, there is nothing to save; 'dougong backup' " \
-    "makes a copy, and 'dougong export' an RDB file of that"
 #define HINT_STREAM                                                                                \
     "ERR this server has no replication stream of Redis; copy keys with SCAN, DUMP and RESTORE, "  \
     "or all data with 'dougong backup' and 'dougong export'"
@@ -112,12 +109,6 @@ const struct command command_table_refused[] = {
     REFUSED("failover",
             -1,
             "ERR groups elect their leaders by themselves here; see DOUGONG GROUPS"),
-    NO_MULTI_ROW("save", 1, HINT_SAVE),
-    REFUSED("bgsave", -1, HINT_SAVE),
-    REFUSED("bgrewriteaof",
-            1,
-            "ERR the log is freed by itself here, see --log-size; 'dougong backup' makes a copy of "
-            "the data"),
     NO_MULTI_ROW("sync", 1, HINT_STREAM),
     NO_MULTI_ROW("psync", -3, HINT_STREAM),
     REFUSED("replconf", -1, HINT_STREAM),

@@ -15,16 +15,40 @@
 /* INFO ignores section names beyond this count, which exceeds the number of sections. */
 #define INFO_NAMES_MAX 64u
 
+static enum command_result bgrewriteaof_run(struct command_call *call);
+static enum command_result bgsave_run(struct command_call *call);
 static enum command_result info_run(struct command_call *call);
 static enum command_result lastsave_run(struct command_call *call);
 static enum command_result lolwut_run(struct command_call *call);
 static enum command_result role_run(struct command_call *call);
+static enum command_result save_run(struct command_call *call);
 static enum command_result shutdown_run(struct command_call *call);
 static enum command_result time_run(struct command_call *call);
 static enum command_result wait_run(struct command_call *call);
 static enum command_result waitaof_run(struct command_call *call);
 
 const struct command command_table_server[] = {
+    {
+        .name = "bgrewriteaof",
+        .handler = bgrewriteaof_run,
+        .arity = 1,
+        .flags = COMMAND_ADMIN | COMMAND_NO_SCRIPT,
+        .section = SECTION_SERVER,
+        .since = "1.0.0",
+        .complexity = "O(1)",
+        .summary = "Succeed at once, as the log is freed by itself",
+    },
+    {
+        .name = "bgsave",
+        .handler = bgsave_run,
+        .arity = -1,
+        .syntax = "[SCHEDULE]",
+        .flags = COMMAND_ADMIN | COMMAND_NO_SCRIPT,
+        .section = SECTION_SERVER,
+        .since = "1.0.0",
+        .complexity = "O(1)",
+        .summary = "Succeed at once, as all data is on disk; this makes no backup",
+    },
     {
         .name = "info",
         .outage = OUTAGE_OBSERVES,
@@ -75,6 +99,16 @@ const struct command command_table_server[] = {
         .complexity = "O(1)",
         .summary = "Return the role of the instance in the context of replication",
         .also_in = CATEGORY_ADMIN | CATEGORY_DANGEROUS,
+    },
+    {
+        .name = "save",
+        .handler = save_run,
+        .arity = 1,
+        .flags = COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI,
+        .section = SECTION_SERVER,
+        .since = "1.0.0",
+        .complexity = "O(1)",
+        .summary = "Succeed at once, as all data is on disk; this makes no backup",
     },
     {
         .name = "shutdown",
@@ -196,6 +230,46 @@ static enum command_result time_run(struct command_call *call)
 static enum command_result lastsave_run(struct command_call *call)
 {
     return command_integer(call, (int64_t)(wall_us(call) / SECOND_US));
+}
+
+/* ---- SAVE, BGSAVE, BGREWRITEAOF -------------------------------------------------------------- */
+
+/*
+ * The connection's earlier writes are on disk when they are answered, and so before this is. But
+ * whoever saves in order to copy the dump has no backup, which the doctor tells.
+ */
+static enum command_result answer_save(struct command_call *call, const char *reply)
+{
+    const struct command_admin *admin = admin_of(call);
+    if (admin->note_save != NULL) {
+        admin->note_save(admin->owner);
+    }
+    resp_write_simple(call->reply, reply);
+    return COMMAND_DONE;
+}
+
+static enum command_result save_run(struct command_call *call)
+{
+    return answer_save(call, "OK");
+}
+
+static enum command_result bgsave_run(struct command_call *call)
+{
+    if (call->arg_count > 2 ||
+        (call->arg_count == 2 && !bytes_equal_nocase(call->args[1], "schedule"))) {
+        return command_fail(call, ERROR_SYNTAX);
+    }
+    return answer_save(call,
+                       call->client->is_executing ? "Background saving scheduled"
+                                                  : "Background saving started");
+}
+
+static enum command_result bgrewriteaof_run(struct command_call *call)
+{
+    resp_write_simple(call->reply,
+                      call->client->is_executing ? "Background append only file rewriting scheduled"
+                                                 : "Background append only file rewriting started");
+    return COMMAND_DONE;
 }
 
 /* ---- ROLE, WAIT, WAITAOF --------------------------------------------------------------------- */

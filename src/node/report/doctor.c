@@ -216,6 +216,11 @@ static void note_deltas(struct node *node, uint64_t *figures)
     struct delta_ages ages = node_delta_ages(node);
     figures[HEALTH_DELTA_EVERY_MS] = ages.every_ms;
     figures[HEALTH_DELTA_AGE_MS] = ages.delta_ms;
+    uint64_t backup_ms = 0;
+    if (node->last_save_ms != 0 &&
+        !(node_last_backup(node, &backup_ms) && backup_ms >= node->last_save_ms)) {
+        figures[HEALTH_SAVE_MS] = node->last_save_ms;
+    }
     figures[HEALTH_IS_STANDBY] = ages.is_standby;
     figures[HEALTH_STANDBY_AGE_MS] = ages.standby_ms;
     figures[HEALTH_AWAITS_FIRST_DELTA] = ages.awaits_first;

@@ -95,6 +95,7 @@ check_fn check_leader_misplaced, check_vote_kept;
 /* lockout.c */
 check_fn check_lockout;
 /* checks_deltas.c */
+check_fn check_save;
 check_fn check_delta_old, check_standby, check_standby_behind, check_source_loss, check_switchover;
 /* Appends a sentence with the age of the last delta, if deltas are expected. */
 void summarize_deltas(const struct checkup *c, struct buf *out);

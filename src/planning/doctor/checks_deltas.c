@@ -54,6 +54,24 @@ void check_delta_old(const struct exam *e, struct finding *f)
     }
 }
 
+/* A nightly job is seen all day, and one that has been removed is forgotten after a week. */
+#define SAVE_SHOWN_MS (UINT64_C(7) * 24 * 3600 * SECOND_MS)
+
+void check_save(const struct exam *e, struct finding *f)
+{
+    uint64_t age_ms = SAVE_SHOWN_MS;
+    exam_each(n, e) {
+        uint64_t save_ms = exam_figure(e, n, HEALTH_SAVE_MS);
+        uint64_t now_ms = MAX(exam_figure(e, n, HEALTH_TIME_MS), save_ms);
+        age_ms = save_ms != 0 ? MIN(age_ms, now_ms - save_ms) : age_ms;
+    }
+    if (age_ms < SAVE_SHOWN_MS && of_delta(e->checkup) == NULL) {
+        buf_printf(&f->what,
+                   "A client has sent SAVE or BGSAVE %" PRIu64 " s ago, which made no backup.",
+                   age_ms / SECOND_MS);
+    }
+}
+
 static void describe_standby(const struct exam *e, struct finding *f, bool is_overdue)
 {
     const uint64_t *figures = of_standby(e->checkup);

@@ -105,6 +105,7 @@ enum health_figure {
     HEALTH_REFUSES_LOSS,      /* Its standby does not follow the source from its moment. */
     HEALTH_IS_SWITCHING_OVER, /* It is a source that has closed, but not handed over. */
     HEALTH_KEY_LOOK,          /* the number of a running look at the data key, or 0 */
+    HEALTH_SAVE_MS, /* the time of the last SAVE or BGSAVE, or 0 if a backup has followed it */
     HEALTH_FIGURE_COUNT
 };
 
