@@ -14,6 +14,7 @@
  *     MOVED     a command that a split has divided     Its owner plans it anew, in its place.
  *     BY_KEY    commands that need order by key only   All groups work at once, without a vote.
  *     COMBINED  three rounds of work, or a vote        One vote serves them and other pipelines.
+ *               or reads whose span was cut            At a distance, no busy key costs a round.
  *     JOINED    a mix for one group, more than a run   Its leader runs them as one transaction.
  *     BARRIER   another transaction over groups        Its owner takes as many steps as it needs.
  *     BLOCKED   a write beyond its group's window      Retries and queues stay bounded.
@@ -95,11 +96,12 @@ static bool examine(const struct router *r,
 /* Returns true if the two are likely to be in one run or span, unless they are combined. */
 static bool share_a_round(const struct router *r,
                           const struct round_candidate *a,
-                          const struct round_candidate *b)
+                          const struct round_candidate *b,
+                          bool is_contended)
 {
     bool are_writes = a->size.writes && b->size.writes && !a->size.runs_here && !b->size.runs_here;
     return !a->spans_groups && !b->spans_groups &&
-           ((a->is_plain_read && b->is_plain_read) || a->group == 0 ||
+           ((a->is_plain_read && b->is_plain_read && !is_contended) || a->group == 0 ||
             share_a_run(&r->routes[a->group], &r->routes[b->group], are_writes));
 }
 
@@ -118,7 +120,9 @@ static bool choose_combined(const struct router *r,
                             const struct router_request *q,
                             struct round *out)
 {
-    struct round round = {.count = 1, .replaced = 1};
+    struct round round = {.count = 1,
+                          .replaced = 1,
+                          .is_contended = q->pipeline->span.is_contended};
     struct round_candidate last;
     if (r->combiner == NULL || (!q->is_barrier && behind(q) == NULL) ||
         router_prefers_stale(r, q) || !examine(r, q, &last) ||
@@ -127,7 +131,8 @@ static bool choose_combined(const struct router *r,
     }
     bool votes_anyway = last.spans_groups && last.size.writes;
     uint64_t now_us = env_now_us(r->env);
-    uint32_t factor = now_us > q->submitted_us + (uint64_t)BACKLOG_MS * 1000 ? BACKLOG_FACTOR : 1;
+    bool has_backlog = now_us > q->submitted_us + (uint64_t)BACKLOG_MS * 1000;
+    uint32_t factor = has_backlog || round.is_contended ? BACKLOG_FACTOR : 1;
     bool goes_on = behind(q) != NULL && now_us >= q->pipeline->combines_from_us;
     uint32_t in_round = 1;
     uint32_t reads = 0;
@@ -137,7 +142,7 @@ static bool choose_combined(const struct router *r,
         if (c.group == 0) {
             c.group = last.group; /* A script without keys can run wherever its neighbour does. */
         }
-        in_round = share_a_round(r, &last, &c) ? in_round + 1 : 1;
+        in_round = share_a_round(r, &last, &c, round.is_contended) ? in_round + 1 : 1;
         reads = c.is_plain_read ? reads + 1 : 0;
         /* Commands that their groups can run are not dragged to the gateway in numbers. */
         fetched_in_vain = c.size.runs_here && round.size.runs_here ? 0 : fetched_in_vain + 1;
@@ -399,7 +404,10 @@ enum round_kind round_choose(struct router *r, struct router_pipeline *pipeline,
     if (router_choose_by_key(r, pipeline, out)) {
         return ROUND_BY_KEY;
     }
-    if (!has_only_reads(first) && choose_combined(r, first, out)) {
+    bool combines =
+        (pipeline->span.is_contended || !has_only_reads(first)) && choose_combined(r, first, out);
+    pipeline->span.is_contended = false;
+    if (combines) {
         return ROUND_COMBINED;
     }
     if (first->is_barrier) {

@@ -41,6 +41,7 @@ struct round {
     enum hold hold;        /* which window of that route is full */
     uint32_t replaced;     /* COMBINED: The requests would take so many other rounds. */
     uint32_t votes;        /* COMBINED: So many of them write in several groups. */
+    bool is_contended;     /* COMBINED: It takes the place of spans, whose keys keep changing. */
     struct work_size size; /* COMBINED, JOINED */
     uint32_t group;        /* JOINED */
 };

@@ -58,8 +58,9 @@ struct router_span {
     const struct route *changed; /* The group of the first changed read, once that is delivered. */
     uint64_t bytes;              /* of the replies to speculative reads */
     uint32_t delivered;
-    uint32_t credit; /* The next span may have this many speculative reads; at least one. */
-    bool is_by_key;  /* A changed key does not cut it, and writes may be under way beside it. */
+    uint32_t credit;   /* The next span may have this many speculative reads; at least one. */
+    bool is_contended; /* The last one was cut at a changed key, and round trips are long. */
+    bool is_by_key;    /* A changed key does not cut it, and writes may be under way beside it. */
 };
 
 /* This is what a pipeline's reads with bounded staleness must see (stale.c). */

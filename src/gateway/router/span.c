@@ -16,6 +16,7 @@
  */
 #include "base/assert.h"
 #include "gateway/router/internal.h"
+#include "gateway/router/round.h"
 
 /* ---- starting -------------------------------------------------------------------------------- */
 
@@ -181,7 +182,9 @@ void router_span_settle(struct router *r, struct router_span *span)
         remove_read(t);
         router_subrequest_deliver(t);
     }
-    update_credit(r, span, cut(r, span));
+    uint32_t wasted = cut(r, span);
+    span->is_contended = wasted > 0 && span->changed != NULL && round_depth(r->env) > 1;
+    update_credit(r, span, wasted);
     list_remove(&span->link); /* A batch that ends in the cut may have linked the span again. */
     ensure(pipeline->outstanding == 1 || span->is_by_key);
     pipeline->outstanding--;

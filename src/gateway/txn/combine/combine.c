@@ -58,6 +58,7 @@ struct combination {
     struct list members; /* Invariant: their pipelines have nothing else under way (COMBINE-1). */
     struct work_size size;
     uint32_t request_count;
+    bool has_contended_reads; /* Spans have failed them, so they lock their keys if need be. */
     uint32_t vote_count;
     uint32_t rounds; /* of the member that has most */
     uint32_t holds;  /* how often HOLD_MS has passed */
@@ -272,7 +273,7 @@ static void on_carried(struct txn_request *request, enum txn_outcome outcome)
  */
 static bool is_worth_waiting(const struct combination *c, const struct txn *t)
 {
-    return c->vote_count > 0 || txn_may_sequence(t) ||
+    return c->vote_count > 0 || c->has_contended_reads || txn_may_sequence(t) ||
            c->rounds >= t->plan.group_count / (txn_waits_once(t) ? 2 : 1);
 }
 
@@ -326,7 +327,8 @@ static bool must_end(struct txn_observer *observer, const struct txn *t)
     struct combination *c = container_of(observer, struct combination, observer);
     c->gathers_again = has_departed(c) || has_lost_group(t);
     return c->gathers_again || c->is_overdue || t->plan.is_large || window_is_outgrown(t) ||
-           t->failed_validations >= TXN_READS_MAX || (t->attempts > 0 && !is_worth_waiting(c, t));
+           (t->failed_validations >= TXN_READS_MAX && !c->has_contended_reads) ||
+           (t->attempts > 0 && !is_worth_waiting(c, t));
 }
 
 /* Lets a transaction that has not run answer with this error when its turn comes. */
@@ -674,6 +676,7 @@ static void on_combine(void *owner, struct router_pipeline *pipeline, const stru
     list_append(&c->members, &member->link);
     c->request_count += round->count;
     c->vote_count += round->votes;
+    c->has_contended_reads = c->has_contended_reads || round->is_contended;
     c->rounds = MAX(c->rounds, round->replaced);
     for (size_t i = 0; i < bucket_count(&k->wanted); i++) {
         struct bucket *b = bucket_at(&k->wanted, i);
