@@ -36,9 +36,7 @@ static bool may_all_combine(struct bytes commands)
         enum status status = entry_skip(&reader, &c);
         ensure(status == STATUS_OK);
         const struct command *command = command_by_id(c.id);
-        bool is_inexact_read =
-            (command->flags & (COMMAND_INEXACT | COMMAND_WRITE)) == COMMAND_INEXACT;
-        if (!is_inexact_read && !plan_may_combine(command)) {
+        if (!command_is_inexact_read(command) && !plan_may_combine(command)) {
             return false;
         }
     }

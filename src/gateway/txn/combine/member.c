@@ -86,13 +86,14 @@ static bool examine_command(const struct txn_manager *m,
                             const struct router_request *request,
                             struct round_candidate *c)
 {
-    if (c->group == 0 || !plan_may_combine(request->command) ||
+    const struct command *command = request->command;
+    if (c->group == 0 || !(command_is_inexact_read(command) || plan_may_combine(command)) ||
         router_command_of(request).size > TXN_COMBINABLE_BYTES * round_depth(m->env) ||
         !member_may_use(m, c->group)) {
         return false;
     }
-    const struct command *command = request->command;
     c->size.commands = 1;
+    c->size.runs_here = command_is_inexact_read(command);
     c->size.keys = command->keys.last == 1 ? 1 : (uint32_t)request->arg_count - 1;
     c->size.writes = (command->flags & COMMAND_WRITE) != 0;
     c->is_plain_read = !c->size.writes;

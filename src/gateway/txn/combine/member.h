@@ -8,6 +8,12 @@
 #include "gateway/router/round.h"
 #include "gateway/txn/internal.h"
 
+/* No log takes such a read, so its leader or the gateway has to run it (COMMAND-4). */
+static inline bool command_is_inexact_read(const struct command *command)
+{
+    return (command->flags & (COMMAND_INEXACT | COMMAND_WRITE)) == COMMAND_INEXACT;
+}
+
 struct member {
     struct list link; /* in combination.members */
     struct router_pipeline *pipeline;
