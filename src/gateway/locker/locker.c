@@ -325,7 +325,8 @@ static enum locker_start start(struct locker *l,
         return LOCKER_IN_ORDER;
     case LOCK_EXTEND:
         start_single(l, r, order->names[0], &order->request);
-        if (order->request.ttl_ms == 0 || order->request.ttl_ms >= LINGER_TTL_MS_MIN) {
+        if (r->pipeline != NULL &&
+            (order->request.ttl_ms == 0 || order->request.ttl_ms >= LINGER_TTL_MS_MIN)) {
             router_pipeline_renews(l->options.router, r->pipeline);
         }
         return LOCKER_IN_ORDER;

@@ -39,7 +39,7 @@ struct locker_request {
     uint8_t resp;
     uint32_t user_mark;               /* goes into the id of a new session */
     uint64_t client;                  /* the id of the connection, if it can take pushes */
-    struct router_pipeline *pipeline; /* The first step takes its place there. */
+    struct router_pipeline *pipeline; /* The first step takes its place there, if it is not NULL. */
     struct buf *reply;                /* It stays empty if the pipeline was dropped before that. */
     void (*done)(struct locker_request *r);
     /* private */

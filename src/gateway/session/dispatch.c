@@ -149,7 +149,7 @@ static bool run_locker(struct session_request *r, const struct txn_command *c)
     struct session *session = r->session;
     struct lock_order order;
     bool is_good = session_lock_read(r, c, &order);
-    if (is_good && order.wait_ms > 0 && session_pubsub_awaits_place(session)) {
+    if (is_good && session_lock_needs_place(r, &order) && session_pubsub_awaits_place(session)) {
         return false;
     }
     apply_client_modes(r);

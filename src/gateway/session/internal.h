@@ -147,6 +147,8 @@ static inline void session_audit_refusal(const struct session *session,
 MUST_CHECK bool session_lock_read(struct session_request *r,
                                   const struct txn_command *c,
                                   struct lock_order *out_order);
+/* Returns true if the command starts only when the earlier ones are answered. */
+bool session_lock_needs_place(const struct session_request *r, const struct lock_order *order);
 void session_lock(struct session_request *r,
                   const struct lock_order *order,
                   const struct txn_command *c);

@@ -41,12 +41,37 @@ bool session_is_release(const struct session_request *r)
            (r->command->form == LOCK_RELEASE || r->command->form == LOCK_CLOSE);
 }
 
+static bool is_renewal(const struct session_request *r)
+{
+    return r->command->form == LOCK_EXTEND || r->command->form == LOCK_KEEPALIVE;
+}
+
+bool session_lock_needs_place(const struct session_request *r, const struct lock_order *order)
+{
+    return order->wait_ms > 0 || (r->session->locks.ahead > 0 && !is_renewal(r));
+}
+
+/* A lease must not run out behind the data of its own connection (LOCK-21). */
+static bool goes_ahead(const struct session_request *r)
+{
+    const struct session_locks *locks = &r->session->locks;
+    return is_renewal(r) && locks->others == 0 && r->session->request_count > locks->renewals + 1;
+}
+
+static void count(const struct session_request *r, int32_t change)
+{
+    struct session_locks *locks = &r->session->locks;
+    *(is_renewal(r) ? &locks->renewals : &locks->others) += (uint32_t)change;
+    locks->ahead += r->lock.pipeline == NULL ? (uint32_t)change : 0;
+}
+
 /* The time of waiting counts neither for SLOWLOG nor towards an idle connection. */
 static void on_done(struct locker_request *request)
 {
     struct session_request *r = container_of(request, struct session_request, lock);
     struct session *session = r->session;
     uint64_t now_us = env_now_us(session->server->env);
+    count(r, -1);
     bool has_waited = session->wait.request == r && session_is_blocked(session);
     if (session->wait.request == r) {
         session_wait_end(session, session->wait.cause);
@@ -80,13 +105,14 @@ void session_lock(struct session_request *r,
         .resp = session->client.resp,
         .client = session->client.resp == 3 ? session->client.id : 0,
         .user_mark = order->request.verb == LOCK_OPEN ? session_user_mark(session) : 0,
-        .pipeline = &session->pipeline,
+        .pipeline = goes_ahead(r) ? NULL : &session->pipeline,
         .reply = &r->reply,
         .done = on_done,
     };
     enum locker_start start = locker_submit(s->options.locker, &r->lock, order);
-    if (session_is_release(r) && start != LOCKER_REFUSED) {
-        session->release = r;
+    if (start != LOCKER_REFUSED) {
+        count(r, 1);
+        session->release = session_is_release(r) ? r : session->release;
     }
     switch (start) {
     case LOCKER_REFUSED:

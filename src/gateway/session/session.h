@@ -93,6 +93,13 @@ struct session_audited {
     uint64_t bytes;      /* of these, and of those of all requests */
 };
 
+/* These count the unfinished commands about named locks. */
+struct session_locks {
+    uint32_t renewals;
+    uint32_t ahead; /* those of the renewals that have passed earlier commands */
+    uint32_t others;
+};
+
 /* INFO counts the sessions by these. */
 struct session_traits {
     bool waits;
@@ -124,7 +131,8 @@ struct session {
     struct password_check *password_check; /* NULL unless the next command needs scrypt */
     struct provisional_login *provisional; /* not NULL with CLIENT_LOGIN_PROVISIONAL */
     const struct user *second_user;        /* whose name SASL has proved after a login, or NULL */
-    struct session_request *release;       /* the last unfinished one that frees named locks */
+    struct session_locks locks;
+    struct session_request *release; /* the last unfinished one that frees named locks */
     /* Invariant: the first is not done, and the next five fields are sums over all of them. */
     struct list requests; /* struct session_request, in order of arrival */
     uint64_t request_count;
