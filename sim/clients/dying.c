@@ -8,6 +8,7 @@
 #include "base/protocol/resp_reply.h"
 #include "gateway/router/router.h"
 #include "model/data/slot.h"
+#include "ports/front/front.h"
 #include "sim/clients/values.h"
 #include "sim/machine/env.h"
 
@@ -67,6 +68,17 @@ static void fire_ask(void *owner, void *item, uint64_t tag)
     }
 }
 
+static bool is_grace_over(struct dying_clients *g)
+{
+    if (g->stops_us == 0 && sim_conn_is_noticed(g->conn)) {
+        uint64_t grace_ms =
+            env_patience_ms(&g->gateway->env, DYING_CLIENTS_GRACE_MS, FRONT_RESET_GRACE_TRIPS);
+        /* The node has taken its estimate of the round trip a moment earlier. */
+        g->stops_us = g->world->now_us + 2 * grace_ms * MS_US;
+    }
+    return g->stops_us != 0 && g->world->now_us > g->stops_us && !sim_env_is_away(g->gateway);
+}
+
 static void fire_look(void *owner, void *item, uint64_t tag)
 {
     struct dying_clients *g = owner;
@@ -76,7 +88,7 @@ static void fire_look(void *owner, void *item, uint64_t tag)
     }
     if (!is_in_time(g)) {
         end_round(g);
-    } else if (!sim_conn_is_noticed(g->conn)) {
+    } else if (!is_grace_over(g)) {
         schedule(g, LOOK_US, fire_look);
     } else {
         g->phase = DYING_CLIENTS_LOOKING;
@@ -86,16 +98,9 @@ static void fire_look(void *owner, void *item, uint64_t tag)
 
 static void die(struct dying_clients *g)
 {
-    bool is_reset = prng_chance(&g->prng, 500);
-    world_trace(g->world,
-                "dying client %u dies %s",
-                g->round,
-                is_reset ? "by a reset" : "silently");
-    if (is_reset) {
-        sim_conn_reset(g->conn);
-    } else {
-        sim_conn_hangup(g->conn); /* the node's next reply causes a reset */
-    }
+    world_trace(g->world, "dying client %u dies by a reset", g->round);
+    sim_conn_reset(g->conn);
+    g->stops_us = 0;
     g->phase = DYING_CLIENTS_DEAD;
     schedule(g, LOOK_US, fire_look);
 }
@@ -301,6 +306,7 @@ static void ask(struct dying_clients *g)
 {
     struct sim_network *n = g->network;
     const struct sim_env *node = n->machines[prng_below(&g->prng, n->machine_count)];
+    g->gateway = g->phase == DYING_CLIENTS_PIPELINING ? node : g->gateway;
     buf_clear(&g->input, 0);
     g->conn = sim_connect(n,
                           sim_host_of_client(DYING_CLIENTS_CLIENT),

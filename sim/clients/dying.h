@@ -9,6 +9,8 @@
 #include "sim/machine/network.h"
 
 /* A client receives at least this many replies before it dies. */
+/* With a node's usual grace after a reset, most pipelines would run to their end. */
+#define DYING_CLIENTS_GRACE_MS 5u
 #define DYING_CLIENTS_REPLIES_MIN 20u
 
 struct dying_clients_options {
@@ -39,7 +41,9 @@ struct dying_clients {
     struct buf input;
     uint64_t life; /* raised to invalidate older timers */
     unsigned round;
-    int64_t write_count; /* writes in the pipeline */
+    int64_t write_count;           /* writes in the pipeline */
+    const struct sim_env *gateway; /* of the pipeline */
+    uint64_t stops_us;             /* when its grace ends; 0 until it has noticed the reset */
     uint64_t sent_us;
     unsigned replies_left; /* replies until the client dies */
     int64_t seen;          /* the last write that the first read saw */

@@ -96,6 +96,7 @@ struct sim_env_options {
     uint64_t secret;         /* The directory is encrypted under these bytes, unless they are 0. */
     uint64_t buffer_memory;
     uint32_t small_nodes; /* 1 << index for each machine with little memory */
+    uint32_t reset_grace_ms;
     uint32_t active_max;
     uint64_t job_delay_us_max; /* delay before run(), and again before done() */
     uint64_t down_us_max;      /* time between a crash and the restart */

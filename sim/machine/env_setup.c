@@ -108,6 +108,7 @@ struct node_options sim_env_node_options(struct sim_env *e)
         .step_work = o->has_small_steps ? pick_step_work(e) : o->step_work,
         .piece_keys = o->piece_keys,
         .active_max = o->active_max,
+        .reset_grace_ms = o->reset_grace_ms,
         .lock_seen = on_lock_seen,
         .eviction_seen = on_eviction_seen,
         .zk_applied = on_zk_applied,

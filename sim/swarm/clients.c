@@ -65,6 +65,7 @@ void row_dying(struct plan *plan, struct prng *p)
 {
     (void)p;
     plan->dying_clients.is_on = true;
+    plan->env.reset_grace_ms = DYING_CLIENTS_GRACE_MS;
 }
 
 void row_bulk(struct plan *plan, struct prng *p)

@@ -335,6 +335,7 @@ static enum status start_server(struct node *node, struct error *error)
 {
     struct front_options ports = {
         .active_max = node->options.active_max,
+        .reset_grace_ms = node->options.reset_grace_ms,
         .listen = &node->options.listen,
         .peer_address = node->cluster.profile.peer[0] != '\0' ? node->cluster.profile.peer : NULL,
         .tls = node->tls,

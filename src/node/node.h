@@ -119,10 +119,11 @@ struct node_options {
     uint64_t (*loop_cpu_us)(struct env *env);
     /* Tests imitate an older build by hiding this many of the newest levels from the node. */
     uint32_t levels_unknown;
-    uint32_t down_ms;    /* Tests let a node count as down after this absence; 0: the default */
-    uint32_t piece_keys; /* Tests make transactions large from so few keys on; 0: the default */
-    uint32_t active_max; /* Tests make connections dormant beyond so few; 0: the default */
-    uint32_t step_work;  /* Tests make commands pause after this little work; 0: the default */
+    uint32_t down_ms;        /* Tests let a node count as down after this absence; 0: the default */
+    uint32_t piece_keys;     /* Tests make transactions large from so few keys on; 0: the default */
+    uint32_t active_max;     /* Tests make connections dormant beyond so few; 0: the default */
+    uint32_t reset_grace_ms; /* Tests end the commands so soon after a reset; 0: the default */
+    uint32_t step_work;      /* Tests make commands pause after this little work; 0: the default */
     /* Tests are shown what each replica does to named locks. It must not call the node. */
     void (*lock_seen)(struct env *env, uint32_t group, const struct lock_notice *notice);
     /* Likewise, they are shown each object just before it is evicted. */

@@ -10,6 +10,7 @@ import values
 
 TOLERANCE_MS = 8000
 TOLERANCE_S = 9
+DOUBLE = re.compile(rb"-?\d+(\.\d+)?(e[+-]\d+)?")
 SCALARS = "$=:,#(+"
 
 
@@ -150,11 +151,38 @@ def comparer_of(command):
     return BY_COMMAND.get(name, exact)
 
 
+def texts_in(reply):
+    kind, value = reply
+    if isinstance(value, list):
+        return [text for element in value for text in texts_in(element)]
+    return [value] if kind in "$," and value else []
+
+
+def is_double(text):
+    """Smaller integers are written alike, and may have more digits than a double."""
+    return not text.lstrip(b"-").isdigit() or abs(float(text)) >= 1e17
+
+
+def shortened(reference, subject):
+    """Redis 7.0 writes a double with 17 digits. Where the subject has the same number in the
+    shortest form, as later versions do, that takes its place."""
+    doubles = [text for text in texts_in(subject) if DOUBLE.fullmatch(text)]
+    short = {b"%.17g" % float(text): text for text in doubles if is_double(text)}
+
+    def rewritten(reply):
+        kind, value = reply
+        if isinstance(value, list):
+            return kind, list(map(rewritten, value))
+        return kind, short.get(value, value) if kind in "$," else value
+
+    return rewritten(reference)
+
+
 def are_same(command, reference, subject):
-    return reference == subject or comparer_of(command)(reference, subject)
+    return reference == subject or comparer_of(command)(shortened(reference, subject), subject)
 
 
 def are_same_contents(command, reference, subject):
     """For the final state, where it is not known whether a hash or a set has an order."""
     comparer = {b"HGETALL": unordered_pairs, b"SMEMBERS": unordered}.get(command[0])
-    return reference == subject or (comparer or comparer_of(command))(reference, subject)
+    return reference == subject or (comparer or comparer_of(command))(shortened(reference, subject), subject)

@@ -299,6 +299,8 @@ def scan_all(connection, command):
             return reply
         cursor = reply[1][0][1]
         words = [word for _, word in reply[1][1][1]]
+        if command[0] == b"ZSCAN":  # The versions of Redis differ in the digits of a score.
+            words[1::2] = [b"%r" % float(score) for score in words[1::2]]
         keys.update(map(b"=".join, zip(words[::2], words[1::2])) if has_pairs else words)
         if cursor == b"0":
             return "*", [("$", key) for key in sorted(keys)]

@@ -296,6 +296,7 @@ unit_tests = {
         'sentinel',
         'cluster_mode',
         'far_reads',
+        'stalls',
         'ensemble',
         'script_chains',
         'sockets',

@@ -36,7 +36,7 @@ const struct command command_table_server[] = {
         .section = SECTION_SERVER,
         .since = "1.0.0",
         .complexity = "O(1)",
-        .summary = "Succeed at once, as the log is freed by itself",
+        .summary = "Asynchronously rewrite the append-only file",
     },
     {
         .name = "bgsave",
@@ -47,7 +47,7 @@ const struct command command_table_server[] = {
         .section = SECTION_SERVER,
         .since = "1.0.0",
         .complexity = "O(1)",
-        .summary = "Succeed at once, as all data is on disk; this makes no backup",
+        .summary = "Asynchronously save the dataset to disk",
     },
     {
         .name = "info",
@@ -108,7 +108,7 @@ const struct command command_table_server[] = {
         .section = SECTION_SERVER,
         .since = "1.0.0",
         .complexity = "O(1)",
-        .summary = "Succeed at once, as all data is on disk; this makes no backup",
+        .summary = "Synchronously save the dataset to disk",
     },
     {
         .name = "shutdown",

@@ -7,13 +7,6 @@
 #include "gateway/router/reply_kind.h"
 #include "ports/front/connection.h"
 
-/*
- * A close is a reset too if a reply has arrived before it, so it looks like a crash. The commands
- * then have only this long, because a dead client's late write would undo the writes of others.
- */
-#define RESET_GRACE_MS 1000u
-#define RESET_GRACE_TRIPS 12u
-
 struct broken {
     struct connection *connection;
     struct env_timer timer; /* ends the commands, and later releases the closed session */
@@ -47,9 +40,10 @@ void connection_break(struct connection *c)
     c->broken->connection = c;
     c->broken->timer.cb = on_due;
     if (!c->session.has_ended && !c->session.client.must_close) {
-        env_timer_start(env,
-                        &c->broken->timer,
-                        env_patience_ms(env, RESET_GRACE_MS, RESET_GRACE_TRIPS));
+        env_timer_start(
+            env,
+            &c->broken->timer,
+            env_patience_ms(env, c->front->options.reset_grace_ms, FRONT_RESET_GRACE_TRIPS));
     }
     env_conn_close(c->conn);
     c->is_sending = c->is_stuck = false;

@@ -21,6 +21,9 @@ enum status front_start(struct front *f,
     list_init(&f->corked);
     list_init(&f->background);
     list_init(&f->wave);
+    if (f->options.reset_grace_ms == 0) {
+        f->options.reset_grace_ms = FRONT_RESET_GRACE_MS;
+    }
     if (f->options.active_max == 0) {
         f->options.active_max = SERVER_ACTIVE_CONNECTIONS;
     }

@@ -33,6 +33,13 @@ struct front_siblings {
     uint64_t (*count)(struct front_siblings *s); /* Returns the sum of what all have told. */
 };
 
+/*
+ * A close is a reset too if a reply has arrived before it, so it looks like a crash. The commands
+ * then have only this long, because a dead client's late write would undo the writes of others.
+ */
+#define FRONT_RESET_GRACE_MS 1000u
+#define FRONT_RESET_GRACE_TRIPS 12u
+
 struct front_options {
     const struct listen_addresses *listen; /* borrowed */
     const char *peer_address; /* for ADDRESS_QUESTION; borrowed, and NULL if there is none */
@@ -41,6 +48,7 @@ struct front_options {
     struct zk_port_options zookeeper;
     struct front_siblings *siblings; /* borrowed; NULL without a supervisor */
     uint32_t active_max;             /* 0 selects SERVER_ACTIVE_CONNECTIONS */
+    uint32_t reset_grace_ms;         /* 0 selects FRONT_RESET_GRACE_MS */
 };
 
 struct front_listener {

@@ -1,11 +1,15 @@
 #!/usr/bin/env python3
-"""SCAN, INFO, CLIENT PAUSE and the Cluster port answer as in Redis, and scripts as in Valkey."""
+"""What libraries and tools rely on answers as in Redis, and scripts also as in Valkey."""
 
+import random
+import struct
 from typing import Any
 
 import helpers  # noqa: F401
 from cluster_mode import STEADY, Masters
-from lib import Client, ReplyError, Server, check, check_eq, keep, run, sample_or_all, wait_until
+from lib import Client, ReplyError, Server, check, check_eq, keep, later_server, long, run
+from lib import Skipped, sample_or_all, seed, wait_until
+from monitoring.test_doctor import by_verb
 from released import levels, unpack
 
 SECONDS = 30
@@ -218,6 +222,68 @@ def test_each_port_describes_itself() -> None:
     check(b"cluster|slots" in client.call("LATENCY", "HISTOGRAM", "cluster"), "its histogram")
 
 
+def test_scripts_count_subscribers() -> None:
+    with connect() as subscriber, masters().nodes[1].client() as client:
+        subscriber.call("SUBSCRIBE", "room")
+        for words, wanted in ("NUMSUB room", [b"room", 1]), ("CHANNELS r*", [b"room"]):
+            script = "return redis.call('PUBSUB', unpack(ARGV))"
+            check_eq(client.call("EVAL", script, 1, "key", *words.split()), wanted, words)
+
+
+def test_scores_are_short() -> None:
+    client = emptied()
+    check_eq(client.call("ZINCRBY", "prices", "3.3", "tea"), b"3.3", "ZINCRBY")
+    script = "redis.call('SET', KEYS[1], 19.99) return redis.call('GET', KEYS[1])"
+    check_eq(client.call("EVAL", script, 1, "price"), b"19.99", "a number as an argument")
+
+
+@long("src/base/decimal_double.")
+def test_scores_are_those_of_redis_8() -> None:
+    """Redis' method misses the shortest digits in about one of a thousand numbers."""
+    if (binary := later_server("redis8")) is None:
+        raise Skipped("there is no Redis 8")
+    rng = random.Random(seed())
+    scores = [f"{d}e{e}" for d in (1, 25, -123456789, 1234567890123) for e in range(-30, 30)]
+    scores += [repr(struct.unpack("d", rng.randbytes(7) + b"\x3f")[0]) for _ in range(1000)]
+    commands = [("ZINCRBY", "scores", score, at) for at, score in enumerate(scores)]
+    with Server(binary).start().client() as redis:
+        pairs = list(zip(redis.pipeline(commands), emptied().pipeline(commands)))
+    different = [(theirs, ours) for theirs, ours in pairs if theirs != ours]
+    check(all(float(a) == float(b) and len(b) <= len(a) for a, b in different), different)
+    check(len(different) < len(pairs) / 100, different)
+
+
+def test_saves_succeed_and_the_doctor_tells() -> None:
+    node = Server().start()
+    with node.client() as client:
+        check("save-without-backup" not in by_verb(node), "a finding before any save")
+        check_eq(client.call("SAVE"), "OK", "SAVE")
+        check_eq(client.call("BGSAVE"), "Background saving started", "BGSAVE")
+        check_eq(by_verb(node)["save-without-backup"]["severity"], "note", "the finding")
+    node.stop()
+
+
+def test_config_set_takes_what_only_tunes_redis() -> None:
+    client = connect()
+    words = ["appendonly", "no", "save", "900 1", "repl-backlog-size", "1mb"]
+    check_eq(client.call("CONFIG", "SET", *words), "OK", "CONFIG SET")
+    check_eq(client.call("CONFIG", "GET", "appendonly"), [b"appendonly", b"yes"], "what holds")
+    check("config_ignored name=save" in masters().nodes[0].said(), "the log does not tell")
+
+
+def test_a_slow_script_gets_more_time() -> None:
+    script = """local function ms() local t = redis.call('TIME') return t[1] * 1e3 + t[2] / 1e3 end
+        local began = ms() while ms() < began + 750 do end return redis.call('INCR', KEYS[1])"""
+    node = Server(node_options=["--request-timeout", "1000"]).start()
+    with node.client() as client:
+        check("more than 500 ms" in client.call("EVAL", script, 1, "runs"), "the first run")
+        check_eq(client.call("EVAL", script, 1, "runs"), 1, "the second run")
+        check("more than 500 ms" in client.call("EVAL", "while true do end", 0), "another script")
+        client.call("CONFIG", "SET", "busy-reply-threshold", 500)
+        check("more than 500 ms" in client.call("EVAL", script, 1, "runs"), "a limit that is set")
+    node.stop()
+
+
 if __name__ == "__main__":
     run(
         [
@@ -228,6 +294,12 @@ if __name__ == "__main__":
             test_scripts_may_say_server,
             test_a_pause_holds_what_may_replicate,
             test_each_port_describes_itself,
+            test_scripts_count_subscribers,
+            test_scores_are_short,
+            test_scores_are_those_of_redis_8,
+            test_saves_succeed_and_the_doctor_tells,
+            test_config_set_takes_what_only_tunes_redis,
+            test_a_slow_script_gets_more_time,
         ],
         WATCHDOG_SECONDS,
     )

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""Nothing of a client's pipeline starts after the client was found dead, killed, or too long idle.
+"""Nothing of a client's pipeline starts once the client is gone: dead, killed, or too long idle.
 
 What a client had under way with a group is finished; all that is behind it is dropped. So what
-somebody else writes next, through the same node, is there to stay. Only a client that has ended
-its input and still reads gets everything run and answered.
+somebody else writes next, through the same node, is there to stay. A client that only closes, or
+ends its input, gets everything run.
 """
 
 import socket
@@ -207,6 +207,25 @@ def test_end_of_input_is_no_death():
         check_eq(client.socket.recv(1), b"", "the node closes")
 
 
+def test_commands_before_a_close_all_run():
+    """Whether the kernel ends the connection or resets it depends on who is faster."""
+    node = shared_cluster(GROUPS).nodes[1]
+    keys = list(keys_of_all_groups(GROUPS, "hook").values())
+    commands = [("SELECT", 0), ("INCR", keys[0]), ("DBSIZE",), ("INCR", keys[1])]
+    hooks = 0
+    for ending in [], [("QUIT",)]:
+        for waits_for_a_reply in False, True:
+            for _ in range(5):
+                with Client(node.port) as hook:
+                    hook.send(b"".join(Client.encode(*words) for words in commands + ending))
+                    if waits_for_a_reply:
+                        hook.socket.recv(1)
+                hooks += 1
+    with node.client() as client:
+        counts = [str(hooks).encode()] * 2
+        wait_until(lambda: client.call("MGET", *keys[:2]) == counts, NOTICE_SECONDS, "both counts")
+
+
 def test_kill_of_oneself_answers_first():
     """Also what stands before it; nothing behind it is run."""
     cluster = shared_cluster(GROUPS)
@@ -237,6 +256,7 @@ if __name__ == "__main__":
             test_idle_for_too_long,
             test_killed_while_it_waits,
             test_end_of_input_is_no_death,
+            test_commands_before_a_close_all_run,
             test_kill_of_oneself_answers_first,
             test_the_nodes_stop_after_all_that,
         ],

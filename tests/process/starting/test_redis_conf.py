@@ -125,7 +125,8 @@ def test_values_mean_the_same_as_in_config_set() -> None:
             check_eq(client.call("CONFIG", "SET", name, value), "OK", name)
             check_eq(client.call("CONFIG", "GET", name), of_file, name)
         for command in USELESS_COMMANDS:
-            check(client.call(*command.split()).startswith("ERR"), f"{command} works")
+            is_idle = command in ("BGREWRITEAOF", "BGSAVE", "SAVE")
+            check(client.call(*command.split()).startswith("ERR") != is_idle, f"{command} works")
     node.kill()
 
 

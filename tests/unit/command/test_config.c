@@ -127,7 +127,7 @@ TEST(set_refuses_bad_values)
     fake_server_deinit(f);
 }
 
-/* A fixed setting accepts only its current value. */
+/* A fixed setting accepts only its current value, unless it only tunes Redis. */
 TEST(set_what_is_fixed)
 {
     static const struct fake_case cases[] = {
@@ -136,16 +136,15 @@ TEST(set_what_is_fixed)
         {"CONFIG SET appendonly YES", "+OK\r\n"},
         {"CONFIG SET proto-max-bulk-len 64mb", "+OK\r\n"},
         {"CONFIG SET notify-keyspace-events  ", "+OK\r\n"},
-        {"CONFIG SET save 60",
-         FAILED("save") "every acknowledged write is on disk already, there "
-                        "is nothing to schedule\r\n"},
-        {"CONFIG SET maxmemory-samples 10",
-         FAILED("maxmemory-samples") "eviction tunes itself; see maxmemory-policy\r\n"},
+        {"CONFIG SET save 60 maxmemory-samples 10 appendonly no", "+OK\r\n"},
+        {"CONFIG GET appendonly", "*2\r\n$10\r\nappendonly\r\n$3\r\nyes\r\n"},
+        {"CONFIG SET repl-backlog-size 1mb", "+OK\r\n"},
+        {"CONFIG SET tls-replication yes",
+         "-ERR Unknown option or number of arguments for CONFIG SET - 'tls-replication'\r\n"},
+        {"CONFIG SET protected-mode yes", FAILED("protected-mode") "see --insecure\r\n"},
         {"CONFIG SET notify-keyspace-events KEm",
          FAILED("notify-keyspace-events") "key misses (m) are not announced, because reads are not "
                                           "logged\r\n"},
-        {"CONFIG SET appendonly no",
-         FAILED("appendonly") "every acknowledged write is logged and synced, always\r\n"},
         {"CONFIG SET requirepass secret",
          FAILED("requirepass") "set it by itself, and outside MULTI\r\n"},
         {"CONFIG SET databases 16", FAILED("databases") "can't set immutable config\r\n"},
@@ -174,10 +173,11 @@ TEST(set_the_limit_of_subscribers)
     } cases[] = {
         {"PUBSUB 1mb 0 0", true},
         {"normal 128mb 0 0 replica 0 0 0", true},
-        {"pubsub 2mb 0 0 normal 0 0 0", false},
-        {"pubsub 134217729 0 0", false},
-        {"pubsub 0 0 0", false},
-        {"pubsub 2mb 1mb 60", false},
+        /* Redis takes these four, so they are answered with OK, and change nothing. */
+        {"pubsub 2mb 0 0 normal 0 0 0", true},
+        {"pubsub 134217729 0 0", true},
+        {"pubsub 0 0 0", true},
+        {"pubsub 2mb 1mb 60", true},
         {"pubsub 2mb 0", false},
         {"pubsub x 0 0", false},
         {"master 0 0 0", false},

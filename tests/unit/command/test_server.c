@@ -147,9 +147,6 @@ TEST(what_does_not_belong_here_is_refused)
     static const char *const refused[] = {
         "REPLICAOF no one",
         "SLAVEOF h 1",
-        "BGSAVE",
-        "SAVE",
-        "BGREWRITEAOF",
         "SYNC",
         "PSYNC ? -1",
         "REPLCONF",

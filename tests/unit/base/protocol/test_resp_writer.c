@@ -88,24 +88,41 @@ TEST(aggregates)
 }
 
 /* The finite ones as redis-server 7.0.15 answers ZSCORE. */
-TEST(doubles)
+TEST(doubles_with_17_digits)
 {
-    CHECK_WRITTEN(resp_write_double(&out, 2, 3), "$1\r\n3\r\n");
-    CHECK_WRITTEN(resp_write_double(&out, 2, -0.0), "$2\r\n-0\r\n");
-    CHECK_WRITTEN(resp_write_double(&out, 2, 0.1), "$19\r\n0.10000000000000001\r\n");
-    CHECK_WRITTEN(resp_write_double(&out, 2, 1e17), "$5\r\n1e+17\r\n");
-    CHECK_WRITTEN(resp_write_double(&out, 2, 123456789012345678.0),
+    CHECK_WRITTEN(resp_write_double_17(&out, 2, 3), "$1\r\n3\r\n");
+    CHECK_WRITTEN(resp_write_double_17(&out, 2, -0.0), "$2\r\n-0\r\n");
+    CHECK_WRITTEN(resp_write_double_17(&out, 2, 0.1), "$19\r\n0.10000000000000001\r\n");
+    CHECK_WRITTEN(resp_write_double_17(&out, 2, 1e17), "$5\r\n1e+17\r\n");
+    CHECK_WRITTEN(resp_write_double_17(&out, 2, 123456789012345678.0),
                   "$22\r\n1.2345678901234568e+17\r\n");
-    CHECK_WRITTEN(resp_write_double(&out, 2, 1e300), "$23\r\n1.0000000000000001e+300\r\n");
-    CHECK_WRITTEN(resp_write_double(&out, 3, 0.1), ",0.10000000000000001\r\n");
+    CHECK_WRITTEN(resp_write_double_17(&out, 2, 1e300), "$23\r\n1.0000000000000001e+300\r\n");
+    CHECK_WRITTEN(resp_write_double_17(&out, 3, 0.1), ",0.10000000000000001\r\n");
+    CHECK_WRITTEN(resp_write_double_17(&out, 3, -2.2250738585072014e-308),
+                  ",-2.2250738585072014e-308\r\n");
+    CHECK_WRITTEN(resp_write_double_17(&out, 2, HUGE_VAL), "$3\r\ninf\r\n");
+    CHECK_WRITTEN(resp_write_double_17(&out, 2, -HUGE_VAL), "$4\r\n-inf\r\n");
+    CHECK_WRITTEN(resp_write_double_17(&out, 3, HUGE_VAL), ",inf\r\n");
+    CHECK_WRITTEN(resp_write_double_17(&out, 3, -HUGE_VAL), ",-inf\r\n");
+    CHECK_WRITTEN(resp_write_double_17(&out, 2, copysign(nan(""), -1)), "$3\r\nnan\r\n");
+    CHECK_WRITTEN(resp_write_double_17(&out, 3, nan("")), ",nan\r\n");
+}
+
+/* The finite ones as redis-server 8.8 answers ZSCORE. */
+TEST(shortest_doubles)
+{
+    CHECK_WRITTEN(resp_write_double(&out, 2, 3.3), "$3\r\n3.3\r\n");
+    CHECK_WRITTEN(resp_write_double(&out, 3, -0.0), ",-0\r\n");
+    CHECK_WRITTEN(resp_write_double(&out, 3, 1e17), ",100000000000000000\r\n");
+    CHECK_WRITTEN(resp_write_double(&out, 3, 1e20), ",1e+20\r\n");
+    CHECK_WRITTEN(resp_write_double(&out, 3, 1.2345678901234567e19), ",12345678901234567000\r\n");
+    CHECK_WRITTEN(resp_write_double(&out, 3, 1e-6), ",0.000001\r\n");
+    CHECK_WRITTEN(resp_write_double(&out, 3, 1e-7), ",1e-7\r\n");
+    CHECK_WRITTEN(resp_write_double(&out, 3, 12345.6789012), ",1.23456789012e+4\r\n");
     CHECK_WRITTEN(resp_write_double(&out, 3, -2.2250738585072014e-308),
                   ",-2.2250738585072014e-308\r\n");
-    CHECK_WRITTEN(resp_write_double(&out, 2, HUGE_VAL), "$3\r\ninf\r\n");
-    CHECK_WRITTEN(resp_write_double(&out, 2, -HUGE_VAL), "$4\r\n-inf\r\n");
-    CHECK_WRITTEN(resp_write_double(&out, 3, HUGE_VAL), ",inf\r\n");
     CHECK_WRITTEN(resp_write_double(&out, 3, -HUGE_VAL), ",-inf\r\n");
-    CHECK_WRITTEN(resp_write_double(&out, 2, copysign(nan(""), -1)), "$3\r\nnan\r\n");
-    CHECK_WRITTEN(resp_write_double(&out, 3, nan("")), ",nan\r\n");
+    CHECK_WRITTEN(resp_write_double(&out, 3, copysign(nan(""), -1)), ",nan\r\n");
 }
 
 /* What the header promises to callers who ask for room. */

@@ -73,7 +73,7 @@ TEST(the_nulls_of_resp2_are_false)
 TEST(numbers_keep_all_digits_as_arguments)
 {
     CHECK_TEXT(eval("return {ok = table.concat(redis.call('args', 0, -5, 1e15, 1e17, .1), ' ')}"),
-               "+0 -5 1000000000000000 1e+17 0.10000000000000001\r\n");
+               "+0 -5 1000000000000000 100000000000000000 0.1\r\n");
 }
 
 TEST(a_long_line_is_cut)

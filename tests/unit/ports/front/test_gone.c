@@ -1,4 +1,4 @@
-/* However a client goes away, none of its remaining commands start. */
+/* However a client goes away, none of its remaining commands start once it is gone. */
 #include "server_world.h"
 
 #define PIPELINE "SET b 1\r\nSET c 1\r\nMULTI\r\nSET b 2\r\nEXEC\r\nKEYS *\r\nSET b 3\r\n"
@@ -25,6 +25,7 @@ TEST(gone_by_a_reset)
     say(&a, PIPELINE);
     fake_net_reset(a.conn);
     settle(&s);
+    pass(&s, FRONT_RESET_GRACE_MS);
     check_only_the_first(&s, 2); /* with MULTI */
     caller_leave(&a);
     scene_stop(&s);
@@ -42,6 +43,7 @@ TEST(gone_with_nothing_under_way)
     fake_net_reset(a.conn);
     settle(&s);
     CHECK_EQ(s.server.session_count, 1u);
+    pass(&s, FRONT_RESET_GRACE_MS);
     pass(&s, 100);
     CHECK_EVENTS(&s.below, "here g1 set b 1 #1/0 refused\n");
     CHECK_EQ(s.server.session_count, 0u);
@@ -59,6 +61,7 @@ TEST(gone_with_a_reply_in_between)
     say(&a, "SET b 1\r\nPING\r\nSET b 2\r\n");
     fake_net_reset(a.conn);
     settle(&s);
+    pass(&s, FRONT_RESET_GRACE_MS);
     answer_here(&s.below, 1, SHARD_DONE, "+OK\r\n");
     settle(&s);
     CHECK_EQ(s.server.session_count, 1u);
@@ -95,11 +98,37 @@ TEST(gone_while_nobody_reads)
     CHECK_EQ(last_session(&s)->request_count, LIMIT_PIPELINE_COMMANDS);
     fake_net_reset(a.conn);
     settle(&s);
+    pass(&s, FRONT_RESET_GRACE_MS);
     CHECK_EQ(last_session(&s)->request_count, 1u);
     answer_here(&s.below, 1, SHARD_DONE, "$-1\r\n");
     fake_env_forget(&s.below.env);
     caller_leave(&a);
     scene_stop(&s);
+}
+
+/* The reply to PING breaks the connection. After QUIT the commands have all the time they need. */
+TEST(commands_before_a_close_go_on)
+{
+    for (unsigned has_quit = 0; has_quit < 2; has_quit++) {
+        struct scene s;
+        struct caller a;
+        scene_start(&s);
+        caller_start(&a, &s);
+        say(&a, has_quit ? "PING\r\nSET b 1\r\nSET j 1\r\nQUIT\r\n" : "SET b 1\r\nSET j 1\r\n");
+        fake_net_reset(a.conn);
+        settle(&s);
+        pass(&s, has_quit ? 2 * FRONT_RESET_GRACE_MS : FRONT_RESET_GRACE_MS / 2);
+        answer_here(&s.below, 1, SHARD_DONE, "+OK\r\n");
+        settle(&s);
+        answer_here(&s.below, 1, SHARD_DONE, "+OK\r\n");
+        pass(&s, 1);
+        pass(&s, 1);
+        CHECK_EQ(s.below.stats.commands_processed, has_quit ? 4u : 2u);
+        CHECK_EQ(s.server.session_count, 0u);
+        fake_env_forget(&s.below.env);
+        caller_leave(&a);
+        scene_stop(&s);
+    }
 }
 
 TEST(gone_by_client_kill)

@@ -90,7 +90,6 @@ TEST(refused_commands_fail_alone_unless_redis_aborts)
 TEST(refused_commands_abort_a_strict_transaction)
 {
     static const char *const lines[] = {"SAVE\r\n",
-                                        "BGSAVE\r\n",
                                         "SWAPDB 1 2\r\n",
                                         "MODULE LOAD x\r\n",
                                         "KEYS *\r\n"};

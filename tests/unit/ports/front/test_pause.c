@@ -215,6 +215,7 @@ TEST(sleeper_dies)
     CHECK_SAYS(&a, "PING\r\nPING\r\n", "");
     fake_net_reset(a.conn);
     caller_leave(&a);
+    pass(&s, FRONT_RESET_GRACE_MS + 1);
     CHECK_EQ(s.server.session_count, 0u);
     CHECK_EQ(timers_next_due_us(&s.below.env.timers), UINT64_MAX);
     scene_stop(&s);
