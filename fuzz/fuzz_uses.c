@@ -49,7 +49,7 @@ static uint32_t holders(void *owner, uint16_t slot, const uint32_t **out_nodes)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static const struct env_ops ops = {.now_us = now, .wall_ms = now, .timer_start = start_timer};
+    static const struct env_ops ops = {.now_us = now, .wall_us = now, .timer_start = start_timer};
     struct env env = {.ops = &ops};
     struct buf sent;
     struct channels channels = {.has_room = has_room, .send = send_to, .owner = &sent};

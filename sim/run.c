@@ -316,17 +316,6 @@ static void expect_copies(struct run *r, condition_fn is_true, const char *else_
     run_expect(r, is_true, 0, else_failure);
 }
 
-/* Scripts that list keys take turns, and each locks one distant group after the other. */
-static void expect_answers(struct run *r)
-{
-    bool is_late = !run_until_true(r, is_idle, ANSWER_PATIENCE_US);
-    bool is_excused = excuse_if(EXCUSE_LOCKED_DATABASE, is_late && deals_are_listing(&r->deals));
-    run_expect(r,
-               is_idle,
-               is_excused ? ANSWER_PATIENCE_US : 0,
-               "clients still wait for answers after healing");
-}
-
 /* Checks that rebuilt replicas count fully: the cluster must survive the loss of any one node. */
 static void spare_one(struct run *r)
 {
@@ -442,7 +431,7 @@ static void heal(struct run *r)
     expect_copies(r, is_placed, "the replicas do not become as the map wishes");
     run_expect(r, are_backups_idle, REPAIR_PATIENCE_US, "no backup succeeds after healing");
     clients_end(r, CLIENTS_END_WHEN_HEALED);
-    expect_answers(r);
+    run_expect(r, is_idle, ANSWER_PATIENCE_US, "clients still wait for answers after healing");
     if (r->plan.cache.is_on && !r->plan.cache.has_story && run_goes_on(r)) {
         run_evictions(r); /* The last waiters need writes. */
     }

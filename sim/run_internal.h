@@ -5,6 +5,7 @@
 #include "sim/checkers/majorities.h"
 #include "sim/clients/backup/restorer.h"
 #include "sim/clients/busy_groups.h"
+#include "sim/clients/commit_order.h"
 #include "sim/clients/deltas/replayer.h"
 #include "sim/clients/deploys.h"
 #include "sim/clients/disk_filler.h"
@@ -13,6 +14,7 @@
 #include "sim/clients/large.h"
 #include "sim/clients/largest_value.h"
 #include "sim/clients/objects.h"
+#include "sim/clients/own_writes.h"
 #include "sim/clients/scanners.h"
 #include "sim/clients/slow_reads.h"
 #include "sim/clients/streams/streams.h"
@@ -51,6 +53,8 @@ struct run {
     struct times times;
     struct scanners scanners;
     struct deploys deploys;
+    struct commit_clients commit_clients;
+    struct own_writes own_writes;
     struct stale_clients stale;
     struct cache cache;
     struct feed_clients feed;

@@ -128,12 +128,13 @@ static void run_init(struct run *r)
     objects_init(&r->objects, &r->workload, plan_has(plan, WITH(OBJECTS)), plan->has_sets);
     waiters_init(&r->waiters, &r->workload, &r->watch, &plan->waiters);
     streams_init(&r->streams, &r->workload, &r->watch, plan->has_streams);
-    r->waiters.fault_free.deals = r->streams.fault_free.deals = &r->deals;
     fields_init(&r->fields, &r->workload, plan->has_fields);
     scanners_init(&r->scanners, &r->workload, plan->env.has_cluster_port);
     times_init(&r->times, &r->workload, plan_has(plan, WITH(CLOCKS)));
     stale_clients_init(&r->stale, &r->workload, &plan->stale);
     deploys_init(&r->deploys, &r->workload, plan->has_deploys);
+    commit_clients_init(&r->commit_clients, &r->workload, plan_has(plan, WITH(COMMIT_ORDER)));
+    own_writes_init(&r->own_writes, &r->workload, plan_has(plan, WITH(TRACKING)));
     cache_init(&r->cache, &r->workload, &plan->cache);
     feed_clients_init(&r->feed, &r->workload, &plan->feed);
     znodes_init(&r->znodes, &r->workload, &r->faults, &plan->znodes);

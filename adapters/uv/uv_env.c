@@ -58,10 +58,10 @@ static uint64_t op_now_us(struct env *port)
     return read_clock_us(CLOCK_BOOTTIME);
 }
 
-static uint64_t op_wall_ms(struct env *port)
+static uint64_t op_wall_us(struct env *port)
 {
     (void)port;
-    return read_clock_us(CLOCK_REALTIME) / 1000u;
+    return read_clock_us(CLOCK_REALTIME);
 }
 
 /* Random numbers are fetched from the kernel in bulk, because every log entry needs one. */
@@ -251,7 +251,7 @@ static uint32_t op_clients_max(struct env *port)
 
 static const struct env_ops ops = {
     .now_us = op_now_us,
-    .wall_ms = op_wall_ms,
+    .wall_us = op_wall_us,
     .random = op_random,
     .timer_start = op_timer_start,
     .timer_stop = op_timer_stop,

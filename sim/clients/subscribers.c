@@ -60,7 +60,7 @@ static bool has_got(const struct sim_subscriber *sub, uint32_t number)
 
 /* ---- publishers ------------------------------------------------------------------------------ */
 
-static void add_news(struct publisher *p)
+static void add_news(struct sim_publisher *p)
 {
     struct subscribers *s = p->all;
     bool is_key = s->options.has_key_events && prng_chance(&s->prng, 300);
@@ -79,7 +79,7 @@ static void add_news(struct publisher *p)
 
 static void fire_publish(void *owner, void *item, uint64_t tag);
 
-static void publish_later(struct publisher *p)
+static void publish_later(struct sim_publisher *p)
 {
     struct subscribers *s = p->all;
     uint64_t most_us = prng_chance(&s->prng, 400) ? 5 * MS_US : s->options.think_us_max;
@@ -88,7 +88,7 @@ static void publish_later(struct publisher *p)
 
 static void fire_publish(void *owner, void *item, uint64_t tag)
 {
-    struct publisher *p = owner;
+    struct sim_publisher *p = owner;
     struct subscribers *s = p->all;
     (void)item;
     (void)tag;
@@ -112,7 +112,7 @@ static void fire_publish(void *owner, void *item, uint64_t tag)
 
 static void on_published(void *owner, enum fate fate, struct bytes replies)
 {
-    struct publisher *p = owner;
+    struct sim_publisher *p = owner;
     for (uint32_t number = p->first; number < p->first + p->count; number++) {
         struct news *news = news_at(p->all, number);
         news->is_answered = true;
@@ -340,8 +340,8 @@ void subscribers_init(struct subscribers *s,
     s->prng = world_prng(workload->world, PURPOSE_SUBSCRIBERS);
     buf_init(&s->news, SIZE_MAX / 2);
     for (unsigned i = 0; i < SIM_NODES_MAX; i++) {
-        struct publisher *p = &s->publishers[i];
-        *p = (struct publisher){.all = s, .machine = i};
+        struct sim_publisher *p = &s->publishers[i];
+        *p = (struct sim_publisher){.all = s, .machine = i};
         asker_init(&p->asker, workload, PURPOSE_SUBSCRIBERS + 1 + i, on_published, p);
         for (unsigned n = 0; n < SUBSCRIBERS_OF_MACHINE; n++) {
             struct sim_subscriber *sub = &s->subscribers[i][n];

@@ -26,7 +26,7 @@ enum news_kind {
     NEWS_KIND_COUNT
 };
 
-struct publisher {
+struct sim_publisher {
     struct subscribers *all;
     unsigned machine;
     bool is_quiet; /* It publishes nothing for now. */
@@ -62,7 +62,7 @@ struct subscribers {
     uint64_t copies_had[SIM_NODES_MAX];        /* also of groups that were born meanwhile */
     bool must_stay; /* Only `victim` may disconnect a subscriber of messages. */
     const struct sim_env *victim;
-    struct publisher publishers[SIM_NODES_MAX];
+    struct sim_publisher publishers[SIM_NODES_MAX];
     /* private */
     struct sim_subscriber subscribers[SIM_NODES_MAX][SUBSCRIBERS_OF_MACHINE];
     struct prng prng;

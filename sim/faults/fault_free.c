@@ -1,7 +1,6 @@
 #include "sim/faults/fault_free.h"
 
 #include "sim/checkers/excuses.h"
-#include "sim/clients/txn/transactions.h"
 #include "sim/faults/faults.h"
 
 #define SAMPLE_US (100 * MS_US)
@@ -87,9 +86,6 @@ static enum excuse find_excuse(struct fault_free *w)
     }
     if (are_writes_slowed(w)) {
         return EXCUSE_SLOWED_WRITES;
-    }
-    if (w->deals != NULL && deals_are_listing(w->deals)) {
-        return EXCUSE_LOCKED_DATABASE;
     }
     bool is_distant = w->network->world->round_trip_us > 0;
     return is_distant && w->has_rival != NULL && w->has_rival(w) ? EXCUSE_CONTENDED_KEYS

@@ -7,13 +7,9 @@
 
 #include "sim/checkers/replicas.h"
 
-struct deals;
-
 struct fault_free {
     const struct sim_network *network;
     const struct watch *watch;
-    /* If set, its scripts on a whole database are an excuse too: all writes wait (PIECE-4). */
-    const struct deals *deals;
     /*
      * If set, it tells whether a transaction has the clients' keys now. At a distance that time
      * does not count, because each turn takes round trips and no rule bounds the queue (HOLD-3,

@@ -106,12 +106,13 @@ static uint64_t now_us(struct env *env)
     return clock_us(e);
 }
 
-static uint64_t wall_ms(struct env *env)
+static uint64_t wall_us(struct env *env)
 {
     struct sim_env *e = sim_env_of(env);
-    sim_env_check_loop(e, "wall_ms");
-    uint64_t ms = SIM_WALL_START_MS + skewed(e, own_time_us(e)) / MS_US;
-    return ms + (uint64_t)e->options.wall_offset_ms; /* a negative offset wraps and subtracts */
+    sim_env_check_loop(e, "wall_us");
+    /* A negative offset wraps and subtracts. */
+    uint64_t start_ms = SIM_WALL_START_MS + (uint64_t)e->options.wall_offset_ms;
+    return start_ms * MS_US + skewed(e, own_time_us(e));
 }
 
 static uint64_t random_bits(struct env *env)
@@ -444,7 +445,7 @@ static void keep_alive(struct env_conn *conn, uint32_t silence_s)
 
 static const struct env_ops sim_ops = {
     .now_us = now_us,
-    .wall_ms = wall_ms,
+    .wall_us = wall_us,
     .random = random_bits,
     .timer_start = timer_start,
     .timer_stop = timer_stop,

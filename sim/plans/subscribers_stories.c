@@ -68,7 +68,7 @@ static struct sim_env *pick_member(struct run *r)
 /* Its publisher goes on as soon as the node is back, perhaps before that is linked to all. */
 static void strike_idle(struct run *r, struct sim_env *e)
 {
-    struct publisher *p = &r->subscribers.publishers[e->index];
+    struct sim_publisher *p = &r->subscribers.publishers[e->index];
     p->is_quiet = true;
     while (p->asker.is_busy && !r->world.is_failed) {
         run_for(r, TICK_US);

@@ -226,6 +226,16 @@ void row_subscribers(struct plan *plan, struct prng *p)
     plan->subscribers.think_us_max = prng_between(p, 200, 2000) * MS_US;
 }
 
+void row_commit_order(struct plan *plan, struct prng *p)
+{
+    add_groups(plan, prng_chance(p, 800) && !plan_has(plan, WITH(SPLITS)) ? 3 : 1);
+}
+
+void row_tracking(struct plan *plan, struct prng *p)
+{
+    add_groups(plan, prng_chance(p, 500) && !plan_has(plan, WITH(SPLITS)) ? 2 : 1);
+}
+
 void row_stale(struct plan *plan, struct prng *p)
 {
     plan->stale = (struct stale_options){

@@ -122,6 +122,8 @@ enum level {
     LEVEL_OPTION_EDITS = 25,   /* DIR/node notes edits, and keyspace events' flags have an age. */
     LEVEL_TRACED_WRITES = 25,  /* A script's trace names the keys that it has written. */
     LEVEL_SHORT_SCORES = 25,   /* Replies have scores in their shortest form. */
+    LEVEL_COMMIT_ORDER = 25,   /* Groups order the TIME and the messages of their commits. */
+    LEVEL_KEY_COUNTS = 25,     /* Leaders tell all nodes how many keys their groups have. */
     LEVEL_NEWEST = LEVEL_SWITCHOVER,
 };
 

@@ -97,6 +97,7 @@ struct client {
     /* After either of these two, the reply waits until the other nodes have been told. */
     bool has_subscribed; /* The command has confirmed a change of subscriptions. */
     struct published published;
+    struct publisher publisher;
     /* If this is not 0, a command has confirmed so many names and must run again for the others. */
     size_t names_done;
     enum client_wish wish;

@@ -81,6 +81,7 @@ command_lib = static_library(
         'script/eval.c',
         'script/manage.c',
         'script/script.c',
+        'script/timestamps.c',
         'script/trace.c',
         'stream/access.c',
         'stream/add.c',

@@ -387,7 +387,10 @@ static enum command_result publish_run(struct command_call *call)
     if (!command_check_message(call, call->server->pubsub, &message, &published->steps)) {
         return COMMAND_ERROR;
     }
-    pubsub_publish(call->server->pubsub, message.topic, message.text);
+    pubsub_publish_from(call->server->pubsub,
+                        &call->client->publisher,
+                        &message,
+                        call->client->is_executing);
     published->bytes += 1 + message.topic.name.size + message.text.size;
     return COMMAND_DONE;
 }

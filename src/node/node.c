@@ -9,6 +9,7 @@
 #include "base/version.h"
 #include "model/evict/recency.h"
 #include "node/node_internal.h"
+#include "node/report/key_counts.h"
 #include "node/report/doctor.h"
 #include "node/report/info.h"
 #include "node/report/readings.h"
@@ -273,6 +274,7 @@ static void create_members(struct node *node)
     node_recency_create(node);
     node->census = census_create(node->cluster.identity.number);
     node->census_channel = census_channel_create(node->env, &node->channels, node->census);
+    node->key_counts = key_counts_create(node);
     node_create_groups(node);
 }
 
@@ -377,6 +379,7 @@ static enum status start_server(struct node *node, struct error *error)
         .recency = node->recency,
     };
     server_init(&node->server, node->env, node->router, &node->stats, &options, &facts);
+    node->server_figures = server_figures_create(node);
     buf_clear(&node->users_marker.copy, 0);
     node->scripts.server = &node->server.facts;
     node->scripts.recency = node->recency;
@@ -559,6 +562,8 @@ void node_destroy(struct node *node)
     node_waits_destroy(node);
     scripts_deinit(&node->scripts);
     census_channel_destroy(node->census_channel);
+    key_counts_destroy(node->key_counts);
+    server_figures_destroy(node->server_figures);
     census_destroy(node->census);
     read_index_destroy(node->read_index);
     read_rounds_destroy(node->rounds);

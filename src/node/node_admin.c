@@ -5,7 +5,7 @@
 static uint64_t wall_us(void *owner)
 {
     struct node *node = owner;
-    return env_time_ms(node->env) * MS_US;
+    return timestamps_next(&node->scripts.timestamps, node->env);
 }
 
 /* An acknowledged write is on a majority of voters. Returns that number minus the leader. */
@@ -82,6 +82,7 @@ static void reset_stats(void *owner)
     node->server.errors = (struct error_counts){0};
     memset(node->server.acl.denials.totals, 0, sizeof node->server.acl.denials.totals);
     command_stats_reset(&node->server.command_stats);
+    server_figures_reset(node->server_figures);
 }
 
 /* SHUTDOWN runs inside the server, which cannot stop itself there, so the stop is deferred. */

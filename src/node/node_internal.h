@@ -162,6 +162,9 @@ struct node {
         struct gateway_members members;
     } services;
     struct pubsub *pubsub;
+    struct key_counts *key_counts;
+    struct server_figures *server_figures; /* NULL without siblings */
+    uint64_t announce_us; /* when its leaders next announce their commits to pub/sub */
     struct sentinel *sentinel;
     struct waits *waits;
     struct recency *recency;
@@ -362,6 +365,7 @@ void node_topology_destroy(struct node *node);
 
 /* node_pubsub.c */
 void node_pubsub_create(struct node *node);
+void node_pubsub_flush(struct node *node, uint64_t now_us);
 
 /* node_users.c */
 struct acl_options node_users_options(struct node *node);

@@ -133,7 +133,7 @@ static enum status receive(struct node *node, uint32_t from, struct bytes messag
     }
     if (kind == MESSAGE_PUBSUB || kind == MESSAGE_WAITS || kind == MESSAGE_CENSUS ||
         kind == MESSAGE_USES || kind == MESSAGE_CLIENTS || kind == MESSAGE_EPOCHS ||
-        kind == MESSAGE_ENSEMBLE) {
+        kind == MESSAGE_ENSEMBLE || kind == MESSAGE_KEY_COUNTS) {
         return channels_received(&node->channels, (uint8_t)kind, from, message);
     }
     if (!node->cluster.has_started_groups) {
@@ -177,6 +177,7 @@ static enum status receive(struct node *node, uint32_t from, struct bytes messag
     case MESSAGE_CLIENTS:
     case MESSAGE_EPOCHS:
     case MESSAGE_ENSEMBLE:
+    case MESSAGE_KEY_COUNTS:
         break;
     }
     return STATUS_MALFORMED;

@@ -3,6 +3,7 @@
  * work on, so that many commands share one entry, one sync and one write to each socket.
  */
 #include "node/node_internal.h"
+#include "node/report/key_counts.h"
 #include "ports/sentinel/sentinel.h"
 
 /* A turn writes to this many peers. That is enough for a majority of five voters (PEER-15). */
@@ -107,11 +108,14 @@ static void write_to_disk(struct node *node)
  */
 static void send_output(struct node *node)
 {
+    uint64_t now_us = env_now_us(node->env);
     router_flush_replies(node->router);
     notify_flush(node->notify);
     notify_flush(node->znode_feed);
     sentinel_flush(node->sentinel);
-    pubsub_flush(node->pubsub);
+    node_pubsub_flush(node, now_us);
+    key_counts_flush(node->key_counts, now_us);
+    server_figures_flush(node->server_figures, now_us);
     server_flush_links(&node->server);
     cluster_sightings_tell(&node->cluster);
     peers_flush_some(node->peers, TURN_PEER_WRITES);

@@ -64,6 +64,7 @@ shard_lib = static_library(
         'txn/sequenced.c',
         'txn/staging.c',
         'txn/vote_locks.c',
+        'txn/told_time.c',
         'txn/votes.c',
         'upkeep/chores.c',
         'upkeep/expiry.c',

@@ -437,6 +437,7 @@ unsigned shard_level(const struct shard *s);
 /* These return the group's slots, and how often it has split, as of the last entry applied here. */
 struct slot_range shard_range(const struct shard *s);
 uint8_t shard_range_version(const struct shard *s);
+struct commit_order shard_commit_order(const struct shard *s);
 /* Lends the state of the group's history (data/history.h). */
 const struct history *shard_history(const struct shard *s);
 const struct loading_state *shard_loading_state(const struct shard *s); /* format/loading.h */

@@ -19,6 +19,12 @@
 #include "shard/writes/proposals.h"
 #include "shard/znodes/znodes.h"
 
+/* A leader's timestamp cache knows nothing of the work up to this time (txn/told_time.c). */
+struct told_floor {
+    uint64_t term;
+    uint64_t time_us;
+};
+
 /* A shard consists of the parts that parts.c lists. */
 struct shard {
     struct env *env;
@@ -40,6 +46,7 @@ struct shard {
     struct rewind rewind;
     struct level_raise raise;
     struct split_attempt split;
+    struct told_floor told_floor;
 
     /* The fields of these are private to a folder, whose parts.h has them. */
     struct turn_share *turn_share;

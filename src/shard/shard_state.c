@@ -159,6 +159,7 @@ static void put_head_rows(struct saving to,
         .is_new = state->is_new,
         .history = state->history,
         .overlay = state->overlay,
+        .order = state->order,
     };
     memcpy(row.databases, state->databases, sizeof row.databases);
     struct buf value = buf_empty(BUF_UNBOUNDED);
@@ -500,6 +501,7 @@ enum status shard_restore(void *owner,
     s->state.lane = to.row.lane;
     s->state.history = to.row.history;
     s->state.overlay = to.row.overlay;
+    s->state.order = to.row.order;
     shard_history_connect(s);
     shard_locks_connect(s, &s->apply.view.base);
     shard_use_deletions(s, to.state.deletions);
@@ -561,6 +563,11 @@ void shard_drop_groups(struct store *store, const struct loans *loans, uint32_t 
 struct slot_range shard_range(const struct shard *s)
 {
     return s->state.range;
+}
+
+struct commit_order shard_commit_order(const struct shard *s)
+{
+    return s->state.order;
 }
 
 uint8_t shard_range_version(const struct shard *s)

@@ -34,6 +34,7 @@ struct group_state {
     struct database databases[DATABASE_COUNT];
     struct history history;
     struct overlay overlay;
+    struct commit_order order;
 };
 
 /* Tracks the group's rows in the store. Invariant: sync_index <= write_back_index <= index. */

@@ -355,9 +355,9 @@ static uint64_t fake_now_us(struct env *env)
     return fake_of(env)->now_us;
 }
 
-static uint64_t fake_wall_ms(struct env *env)
+static uint64_t fake_wall_us(struct env *env)
 {
-    return fake_of(env)->wall_ms;
+    return fake_of(env)->wall_ms * 1000;
 }
 
 static uint64_t fake_random(struct env *env)
@@ -457,7 +457,7 @@ static void keep_alive(struct env_conn *conn, uint32_t silence_s)
 
 static const struct env_ops fake_ops = {
     .now_us = fake_now_us,
-    .wall_ms = fake_wall_ms,
+    .wall_us = fake_wall_us,
     .random = fake_random,
     .timer_start = fake_timer_start,
     .timer_stop = fake_timer_stop,

@@ -411,17 +411,6 @@ uint64_t deals_waits_since(const struct deals *d)
     return since_us;
 }
 
-bool deals_are_listing(const struct deals *d)
-{
-    for (unsigned i = 0; i < d->txn_client_count; i++) {
-        const struct txn_client *c = &d->txn_clients[i];
-        if (c->kind == DEAL_LISTING && c->conn != NULL && awaited(c) > 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* One replica at the level is enough: any leader then has that entry, and its reads see it. */
 static bool has_deletions(const struct deals *d, uint32_t g)
 {

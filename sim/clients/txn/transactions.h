@@ -93,8 +93,6 @@ bool deals_is_idle(const struct deals *d);
  * sent to nodes that have since died are ignored.
  */
 uint64_t deals_waits_since(const struct deals *d);
-/* Returns whether a client waits for a script that locks its whole database. */
-bool deals_are_listing(const struct deals *d);
 /* Returns whether WATCH now detects a key that was created and deleted again (LEVEL_DELETIONS). */
 bool deals_know_deletions(const struct deals *d);
 /* Starts a client that reads everything through `node`, retrying until it has all answers. */

@@ -165,7 +165,7 @@ enum env_level {
 
 struct env_ops {
     uint64_t (*now_us)(struct env *env);
-    uint64_t (*wall_ms)(struct env *env);
+    uint64_t (*wall_us)(struct env *env);
     uint64_t (*random)(struct env *env);
     void (*timer_start)(struct env *env, struct env_timer *timer, uint64_t delay_ms);
     void (*timer_stop)(struct env *env, struct env_timer *timer);
@@ -269,23 +269,30 @@ static inline uint64_t env_now_us(struct env *env)
 
 static inline uint64_t env_wall_ms(struct env *env)
 {
-    return env->ops->wall_ms(env);
+    return env->ops->wall_us(env) / 1000;
 }
 
 /*
- * Returns cluster time in milliseconds since 1970, by which keys expire and clients are told the
+ * Returns cluster time in microseconds since 1970, by which keys expire and clients are told the
  * time. A wall clock that differs only by rounding is preferred, as local clients compare with it.
  */
-static inline uint64_t env_time_ms(struct env *env)
+static inline uint64_t env_time_us(struct env *env)
 {
     const int64_t rounding_ms = 2;
-    int64_t wall_ms = (int64_t)env_wall_ms(env);
+    uint64_t wall_us = env->ops->wall_us(env);
     if (!env->time.has_offset) {
-        return (uint64_t)wall_ms;
+        return wall_us;
     }
-    int64_t ms = (int64_t)(env_now_us(env) / 1000) + env->time.offset_ms;
+    uint64_t now_us = env_now_us(env);
+    int64_t wall_ms = (int64_t)(wall_us / 1000);
+    int64_t ms = (int64_t)(now_us / 1000) + env->time.offset_ms;
     bool is_same = wall_ms >= ms - rounding_ms && wall_ms <= ms + rounding_ms;
-    return (uint64_t)(is_same || ms < 0 ? wall_ms : ms);
+    return is_same || ms < 0 ? wall_us : (uint64_t)ms * 1000 + now_us % 1000;
+}
+
+static inline uint64_t env_time_ms(struct env *env)
+{
+    return env_time_us(env) / 1000;
 }
 
 /*

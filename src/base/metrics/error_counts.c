@@ -25,20 +25,24 @@ void error_counts_note(struct error_counts *counts, struct bytes reply)
         return;
     }
     char room[ERROR_COUNTS_WORD_BYTES];
-    struct bytes word = word_of(reply, room);
+    error_counts_add(counts, word_of(reply, room), 1);
+}
+
+void error_counts_add(struct error_counts *counts, struct bytes word, uint64_t count)
+{
     size_t at = 0;
     while (at < counts->size && bytes_compare(bytes_of_text(counts->rows[at].word), word) < 0) {
         at++;
     }
     if (at < counts->size && bytes_equal_text(word, counts->rows[at].word)) {
-        counts->rows[at].count++;
+        counts->rows[at].count += count;
         return;
     }
     if (counts->size == ERROR_COUNTS_WORDS) {
         return;
     }
     memmove(&counts->rows[at + 1], &counts->rows[at], (counts->size - at) * sizeof counts->rows[0]);
-    counts->rows[at] = (struct error_count){.count = 1};
+    counts->rows[at] = (struct error_count){.count = count};
     memcpy(counts->rows[at].word, word.data, word.size);
     counts->size++;
 }

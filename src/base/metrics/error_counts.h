@@ -24,5 +24,7 @@ struct error_counts {
 
 /* Counts the reply if it is an error (starts with '-'), and ignores it otherwise. */
 void error_counts_note(struct error_counts *counts, struct bytes reply);
+/* The word must be shorter than ERROR_COUNTS_WORD_BYTES. */
+void error_counts_add(struct error_counts *counts, struct bytes word, uint64_t count);
 
 #endif

@@ -101,6 +101,7 @@ struct evaluation {
     uint8_t database; /* SELECT changes it until the script ends. */
     bool is_read_only;
     bool is_no_touch;
+    bool has_told_time;
     bool may_exceed; /* maxmemory no longer stops it, so that it cannot end half done. */
     uint64_t seed;
     struct bytes rights;
@@ -160,21 +161,31 @@ static bool sizes_fit(const struct bytes *args, size_t arg_count, struct buf *re
     return true;
 }
 
+/* Each script gets a time of its own, also within one transaction (TIME-1). */
 static uint64_t wall_us(void *owner)
 {
-    struct script_runner *r = owner;
-    uint64_t now_ms = env_time_ms(r->scripts->env);
-    if (!r->has_told_time) {
-        r->has_told_time = true;
-        now_ms = r->first_time_ms = r->first_time_ms != 0 ? r->first_time_ms : now_ms;
+    struct evaluation *e = owner;
+    struct script_runner *r = e->call->runner;
+    struct scripts *node = r->scripts;
+    bool is_first = r->told.last_us == 0;
+    for (size_t i = 0; is_first && i < COUNT_OF(r->floor_us); i++) {
+        (void)timestamps_hear(&node->timestamps, node->env, r->floor_us[i]);
     }
-    return now_ms * MS_US;
+    uint64_t now_us = e->has_told_time ? timestamps_now(&node->timestamps, node->env)
+                                       : timestamps_next(&node->timestamps, node->env);
+    e->has_told_time = true;
+    if (is_first && r->told.first_us != 0) {
+        now_us = r->told.first_us;
+    }
+    r->told.first_us = is_first ? now_us : MIN(r->told.first_us, now_us);
+    r->told.last_us = now_us;
+    return now_us;
 }
 
 static uint32_t acknowledged_replicas(void *owner)
 {
-    const struct script_runner *r = owner;
-    const struct command_admin *node = r->scripts->server->admin;
+    const struct evaluation *e = owner;
+    const struct command_admin *node = e->call->runner->scripts->server->admin;
     return node->acknowledged_replicas(node->owner);
 }
 
@@ -195,7 +206,7 @@ static void run_local(struct evaluation *e, struct command_call *call)
     struct command_admin admin = {
         .wall_us = wall_us,
         .acknowledged_replicas = acknowledged_replicas,
-        .owner = call->runner,
+        .owner = e,
     };
     struct command_server server = {
         .admin = &admin,
@@ -439,6 +450,7 @@ static enum command_result run(struct command_call *call,
     }
     buf_deinit(&e.fenced);
     bool stands = runner->end == SCRIPT_RETURNED && (result == SANDBOX_DONE || !runner->is_strict);
+    runner->has_published = runner->has_published || (stands && e.message_count > 0);
     buf_take(&e.denials, &e.messages);
     if (stands && e.denials.size > 0) {
         command_wrap_reply(call->reply, reply_at, buf_bytes(&e.denials));

@@ -47,6 +47,7 @@ void scripts_init(struct scripts *s, struct env *env, uint32_t request_timeout_m
         .time_limit_ms = request_timeout_ms / 2,
     };
     list_init(&s->running);
+    buf_init(&s->time_program, BUF_UNBOUNDED);
 }
 
 /* No flush or snapshot does this, as a paused script still needs its Lua (CVE-2026-23631). */
@@ -54,6 +55,8 @@ void scripts_deinit(struct scripts *s)
 {
     ensure(s->running_count == 0);
     sandbox_destroy(s->sandbox);
+    timestamps_deinit(&s->timestamps);
+    buf_deinit(&s->time_program);
 }
 
 bool scripts_are_spent(const struct scripts *s)
@@ -234,6 +237,21 @@ void script_program_append_by_name(struct buf *out)
 {
     static const uint8_t zeros[SANDBOX_DIGEST_BYTES];
     script_program_append(out, &(struct sandbox_program){.digest = {zeros, sizeof zeros}}, 0);
+}
+
+const struct bytes *script_time_args(struct scripts *s)
+{
+    if (s->time_program.size == 0) {
+        char digest[SANDBOX_DIGEST_BYTES];
+        s->time_args[0] = bytes_of_text("eval_ro");
+        s->time_args[1] = bytes_of_text("return redis.call('TIME')");
+        s->time_args[2] = bytes_of_text("0");
+        sandbox_digest(s->time_args[1], digest);
+        struct sandbox_program program = {.digest = bytes_of(digest, sizeof digest)};
+        script_program_append(&s->time_program, &program, 0);
+        s->time_args[3] = buf_bytes(&s->time_program);
+    }
+    return s->time_args;
 }
 
 bool script_is_by_name(const struct command *command, struct bytes last_arg)

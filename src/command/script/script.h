@@ -13,12 +13,16 @@
 #include "command/command.h"
 #include "command/sandbox/sandbox.h"
 #include "command/script/functions.h"
+#include "command/script/timestamps.h"
 #include "command/script/trace.h"
+#include "model/format/txn_message.h"
 
 /* At most this many scripts of a node are paused at a time. Others that may pause wait for them. */
 #define SCRIPTS_RUNNING_MAX 128u
 /* KILL spares a script for this long, as it may only be waiting for a page. */
 #define SCRIPT_KILL_AGE_MS 20u
+
+#define SCRIPT_TIME_ARG_COUNT 4u
 
 /* Each node has one of these. */
 struct scripts {
@@ -28,9 +32,12 @@ struct scripts {
     const struct command_server *server; /* Likewise, if they may call INFO or WAIT. */
     struct recency *recency;             /* Likewise, if their commands count as uses. */
     struct functions *functions;         /* Likewise, if functions are called by name. */
+    struct timestamps timestamps;
     uint32_t time_limit_ms;
     struct list running; /* struct script, oldest first */
     uint32_t running_count;
+    struct buf time_program; /* These two belong to script_time_args. */
+    struct bytes time_args[SCRIPT_TIME_ARG_COUNT];
     uint64_t turn_cost; /* of all scripts in this turn, in nanoseconds */
 };
 
@@ -99,10 +106,12 @@ struct script_runner {
     /* Is asked wherever Redis would answer OOM above maxmemory. It may be NULL. */
     bool (*is_out_of_memory)(struct script_runner *r, const struct command_call *call);
     /*
-     * If not 0, this is the answer to the first TIME, which otherwise sets it. A key that is built
-     * from the time is then the same in the run that has fetched it.
+     * If `first_us` is not 0, it is the answer to the first TIME, which otherwise sets it. A key
+     * that is built from the time is then the same in the run that has fetched it.
      */
-    uint64_t first_time_ms;
+    struct told_time told;
+    uint64_t floor_us[2]; /* TIME exceeds these, unless they are void. */
+    bool has_published;
     uint32_t time_limit_ms;   /* of all its scripts together */
     uint64_t granted_us;      /* This comes on top, and may grow while they run. */
     bool is_out_of_time;      /* That is why the last script was killed. */
@@ -112,7 +121,6 @@ struct script_runner {
     enum script_end end; /* of the last script */
     /* private */
     uint64_t started_us; /* of the first script, because all share one time limit */
-    bool has_told_time;
 };
 
 /* Call this after each command of a transaction that has a runner. */
@@ -142,6 +150,11 @@ static inline bool script_is_refusal(struct bytes prepared)
 void script_program_append(struct buf *out, const struct sandbox_program *program, unsigned flags);
 /* Appends an empty program, which leaves it to the runner's node to find the function. */
 void script_program_append_by_name(struct buf *out);
+/*
+ * Returns the arguments of an EVAL_RO that answers as TIME does. In its place, a transaction gets
+ * its time where it runs. They are valid as long as `s`.
+ */
+const struct bytes *script_time_args(struct scripts *s);
 /* Returns true if the command is an FCALL whose last argument is such a program. */
 bool script_is_by_name(const struct command *command, struct bytes last_arg);
 /* Returns a number that tells a prepared script or function from most others. */

@@ -438,6 +438,11 @@ static bool needs_place(const struct session *session, const struct command *com
     if (is_queued(session, command) || session_may_pend(session, command)) {
         return false;
     }
+    if ((command->flags & COMMAND_TIMED) != 0 && session->multi.running > 0 &&
+        (!session->client.is_multi ||
+         (session->multi.queue.times > 0 && session->multi.queue.keyed == 0))) {
+        return true; /* A TIME that is taken here must exceed those of earlier scripts (TIME-1). */
+    }
     if (command->preparation == PREPARE_LOAD) {
         return true; /* It changes the connection's pass, which earlier commands still need. */
     }

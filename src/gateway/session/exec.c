@@ -1,5 +1,6 @@
 /* This file hands a connection's EXEC and WATCH to src/gateway/txn. */
 #include "base/assert.h"
+#include "base/level.h"
 #include "base/mem.h"
 #include "base/protocol/error_texts.h"
 #include "base/protocol/resp_reply.h"
@@ -23,7 +24,8 @@ struct session_exec {
     size_t keyed;
     uint64_t *versions; /* current versions of the watched keys */
     uint64_t memory;
-    bool is_awaited; /* Its LOCAL commands may change the connection, so later commands wait. */
+    bool has_keyed_time; /* Its TIME commands run with its keys, and count as keyed. */
+    bool is_awaited;     /* Its LOCAL commands may change the connection, so later commands wait. */
 };
 
 struct session_watch {
@@ -117,6 +119,12 @@ void session_watch_start(struct session_request *r,
         .done = on_watched,
     };
     txn_watch(manager_of(r), &w->request);
+}
+
+static bool is_local(const struct session_exec *e, const struct command *command)
+{
+    return command->policy == COMMAND_LOCAL &&
+           !(e->has_keyed_time && (command->flags & COMMAND_TIMED) != 0);
 }
 
 /* ---- transaction lifecycle ------------------------------------------------------------------- */
@@ -244,7 +252,7 @@ static void write_replies(struct session_exec *e)
     for (size_t i = 0; i < e->count; i++) {
         const struct txn_command *c = &e->commands[i];
         size_t before = r->reply.size;
-        if (c->command->policy != COMMAND_LOCAL) {
+        if (!is_local(e, c->command)) {
             append_next(r, c->command, &replies);
         } else if (local_bytes > LIMIT_REPLY_VALUES_BYTES) {
             while (replies.size > 0) {
@@ -329,6 +337,7 @@ static void finish(struct session_exec *e, enum txn_outcome outcome)
     struct session_request *r = e->owner;
     struct session *session = r->session;
     struct server *s = session->server;
+    session->multi.running--;
     if (session->is_gone && outcome == TXN_NOT_EXECUTED) {
         session_forget(r);
         return;
@@ -401,6 +410,11 @@ static bool next_portion(struct txn_request *request)
         if (c.command->policy != COMMAND_LOCAL) {
             c.command = command_variant(c.command, c.args, c.arg_count);
             e->portion[count++] = c;
+        } else if (!is_local(e, c.command)) {
+            c.command = command_by_id(COMMAND_ID_EVAL_RO);
+            c.args = txn_time_args(manager_of(e->owner));
+            c.arg_count = SCRIPT_TIME_ARG_COUNT;
+            e->portion[count++] = c;
         }
     }
     request->commands = e->portion;
@@ -453,7 +467,10 @@ static void take_over(struct session_exec *e, struct session_multi *multi)
     multi_queue_init(&multi->queue);
     watch_list_init(&multi->watches);
     e->count = e->queue.count;
-    e->keyed = e->queue.keyed;
+    bool is_ordered = e->queue.keyed > 0 && e->owner->session->server->level >= LEVEL_COMMIT_ORDER;
+    e->has_keyed_time = is_ordered;
+    e->keyed = e->queue.keyed + (is_ordered ? e->queue.times : 0);
+    e->request.publishes = is_ordered && e->queue.messages > 0;
     e->commands = mem_alloc((e->count + 1) * sizeof *e->commands);
     e->args = mem_alloc((e->queue.arg_count + 1) * sizeof *e->args);
 }
@@ -491,6 +508,7 @@ enum session_multi_next session_exec_start(struct session_request *r)
     if (e->is_awaited) {
         session_wait_begin(session, AWAIT_EXEC, NULL);
     }
+    session->multi.running++;
     if (e->keyed > 0) {
         submit(e);
     } else {
@@ -518,6 +536,7 @@ void session_multi_submit(struct session_request *r,
         .replies = &e->replies,
         .done = on_done,
     };
+    session->multi.running++;
     txn_submit(manager_of(r), &e->request);
     e->request.commands = NULL;
     e->request.memory = NULL;

@@ -76,6 +76,10 @@ void server_resume_ready(struct server *s)
         s->awaits_links = false;
         try_all_again(s);
     }
+    if (s->awaits_commits && pubsub_knows_commits(s->facts.pubsub)) {
+        s->awaits_commits = false;
+        try_all_again(s);
+    }
     if (s->awaits_time && !s->env->time.is_unknown) {
         s->awaits_time = false;
         try_all_again(s);
@@ -99,6 +103,13 @@ static bool lacks_links(const struct server *s, const struct command *command)
 {
     return (command->flags & COMMAND_LINKED) != 0 && command->level <= s->level &&
            !pubsub_has_majority(s->facts.pubsub);
+}
+
+static bool lacks_commits(const struct server *s, const struct command *command)
+{
+    unsigned subscribes = COMMAND_LINKED | COMMAND_PUSHES;
+    return (command->flags & subscribes) == subscribes && command->level <= s->level &&
+           !pubsub_knows_commits(s->facts.pubsub);
 }
 
 static bool lacks_changes(const struct server *s, const struct command *command, bool listens)
@@ -187,11 +198,13 @@ bool session_level_awaits(struct session *session, const struct command *command
                        is_early_script(s, command);
     bool is_unlinked = lacks_links(s, command);
     bool is_deaf = lacks_changes(s, command, listens);
-    if (!(lacks_level || is_unlinked || is_deaf || is_held(s, command)) ||
+    bool is_early = !is_unlinked && lacks_commits(s, command);
+    if (!(lacks_level || is_unlinked || is_early || is_deaf || is_held(s, command)) ||
         !session_level_wait(session)) {
         return false;
     }
     s->awaits_links = s->awaits_links || is_unlinked;
+    s->awaits_commits = s->awaits_commits || is_early;
     s->awaits_changes = s->awaits_changes || is_deaf;
     return true;
 }

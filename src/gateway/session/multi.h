@@ -20,6 +20,7 @@ struct session_multi {
     size_t keys_pending;      /* keys of those WATCHes */
     size_t bytes_pending;
     uint64_t epoch;         /* incremented whenever the watch list is cleared */
+    uint32_t running;       /* transactions and scripts that are not answered */
     uint64_t memory_in_txn; /* bytes used by running transactions */
 };
 

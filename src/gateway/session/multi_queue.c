@@ -86,6 +86,7 @@ enum status multi_queue_add(struct multi_queue *q, const struct txn_command *c)
     q->arg_count += c->arg_count;
     q->keyed += c->command->policy != COMMAND_LOCAL ? 1 : 0;
     q->messages += (c->command->flags & COMMAND_PUBLISHES) != 0 ? 1 : 0;
+    q->times += (c->command->flags & COMMAND_TIMED) != 0 ? 1 : 0;
     q->has_writes = q->has_writes || may_write(c);
     return STATUS_OK;
 }

@@ -12,6 +12,7 @@ struct multi_queue {
     size_t arg_count; /* total over all commands */
     size_t keyed;     /* commands that are not LOCAL */
     size_t messages;  /* PUBLISH and SPUBLISH */
+    size_t times;     /* TIME */
     bool has_writes;
     /* private */
     struct buf bytes;

@@ -89,7 +89,7 @@ struct bytes session_pubsub_unwrap(struct session_request *request, struct bytes
     session->client.published.bytes += records.size;
     while (pubsub_record_take(&records, &r) && r.type == PUBSUB_MESSAGE) {
         session->client.published.steps += pubsub_steps_for(pubsub_audience(pubsub, r.topic));
-        pubsub_publish(pubsub, r.topic, r.text);
+        pubsub_publish_from(pubsub, &session->client.publisher, &r, true);
     }
     return reply;
 }

@@ -118,10 +118,11 @@ struct server {
     uint64_t memory_below; /* see server_set_memory_below */
     unsigned level;        /* see server_set_level */
     unsigned level_possible;
-    bool awaits_time;    /* A command has waited for cluster time. */
-    bool is_founding;    /* Clients wait until the votes are spread (MOVE-18). */
-    bool holds_clients;  /* Until server_release_clients, no client reaches a group (LOAD-12). */
-    bool awaits_links;   /* A command has waited for a majority of the nodes. */
+    bool awaits_time;   /* A command has waited for cluster time. */
+    bool is_founding;   /* Clients wait until the votes are spread (MOVE-18). */
+    bool holds_clients; /* Until server_release_clients, no client reaches a group (LOAD-12). */
+    bool awaits_links;  /* A command has waited for a majority of the nodes. */
+    bool awaits_commits;
     bool awaits_changes; /* A command has waited until the changes of all groups arrive. */
     bool awaits_users;   /* A command has waited until the node's copy of the users is current. */
     bool are_users_overdue;    /* That has lasted for too long for those who observe (ACL-7). */

@@ -9,6 +9,7 @@
 #include "base/level.h"
 #include "gateway/call/call.h"
 #include "gateway/txn/fetched/run.h"
+#include "gateway/txn/order.h"
 #include "gateway/txn/txn.h"
 
 /*
@@ -139,6 +140,7 @@ struct txn_plan {
     uint64_t bytes;    /* of its commands and watched keys */
     uint64_t script_mark; /* a hash of the names of its scripts */
     bool may_combine;     /* It would do the same as a part of another transaction (COMBINE-2). */
+    bool may_write;       /* One of its commands is no read. */
     uint8_t resp;
     uint64_t seed; /* random seed for RANDOMKEY and for commands that run here */
     /* The plan goes by the slot table as it was with so many groups, and says so in each call. */
@@ -293,7 +295,10 @@ struct txn {
     bool is_barrier_up;
     bool is_strict;
     bool is_carrier;
-    bool is_snapshot; /* All that this attempt has read was true when its reads were submitted. */
+    bool publishes;    /* as its request says */
+    bool is_unordered; /* A full disk has refused a vote that had only its order to settle. */
+    bool must_read;    /* For that reason, its next plan only reads. */
+    bool is_snapshot;  /* All that this attempt has read was true when its reads were submitted. */
     uint32_t script_time_ms; /* of its last run of scripts, or 0 */
     bool must_grow;          /* Its next plan is large. */
     bool is_resized; /* It has gone from a direct plan to a large one, or back, for its size. */
@@ -321,8 +326,9 @@ struct txn {
     struct txn_large *large;    /* Invariant: NULL unless the plan is large. */
     struct txn_cut cut;
     struct txn_stale stale;
-    enum txn_outcome outcome; /* while APPLYING */
-    uint32_t withheld_group;  /* for an absence lock: its target; otherwise 0 */
+    enum txn_outcome outcome;    /* while APPLYING */
+    struct commit_place *places; /* [plan.group_count] once it has committed with messages */
+    uint32_t withheld_group;     /* for an absence lock: its target; otherwise 0 */
     struct txn_attempt *held; /* for an absence lock: the attempt, once all others have said yes */
 };
 
@@ -483,7 +489,8 @@ static inline bool txn_waits_once(const struct txn *t)
 /* Returns the flags that all EXECs, EXECREADs and PREPAREs of a transaction have. */
 static inline unsigned txn_flags_of(const struct txn *t)
 {
-    return (t->is_strict ? TXN_STRICT : 0u) | (t->is_carrier ? TXN_IS_COMBINED : 0u);
+    return (t->is_strict ? TXN_STRICT : 0u) | (t->is_carrier ? TXN_IS_COMBINED : 0u) |
+           (txn_publishes(t) ? TXN_PUBLISHES : 0u);
 }
 
 static inline uint32_t txn_piece_keys(const struct txn_manager *m)
@@ -501,7 +508,7 @@ static inline bool txn_is_many(const struct txn_manager *m, uint64_t keys, uint3
 
 static inline bool txn_needs_plan(const struct txn *t)
 {
-    return t->must_grow || plan_is_outdated(&t->plan, t->m);
+    return t->must_grow || t->must_read || plan_is_outdated(&t->plan, t->m);
 }
 
 /* Returns true if a KILL has ended the run. `replies` then has only the error. */

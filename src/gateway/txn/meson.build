@@ -17,6 +17,7 @@ txn_lib = static_library(
         'fetched/waits.c',
         'invariants.c',
         'merge.c',
+        'order.c',
         'plan.c',
         'read.c',
         'replan.c',

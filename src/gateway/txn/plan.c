@@ -449,6 +449,7 @@ static void find_kinds(struct txn_plan *plan, struct txn_manager *m, const struc
         }
         plan->has_function |= script_is_by_name(c->command, c->args[c->arg_count - 1]);
         plan->has_bulk |= is_bulk_write(c->command, c->args, c->arg_count);
+        plan->may_write |= (c->command->flags & COMMAND_READ) == 0;
         plan->is_reading &= (c->command->flags & COMMAND_READ) != 0 && !plan->has_walk;
     }
     plan->seed = plan->has_walk ? env_random(m->env) : 0;
@@ -558,7 +559,7 @@ void plan_make(struct txn_plan *plan,
                enum plan_size size)
 {
     ensure(r->command_count > 0);
-    plan_init(plan, m, r->next_portion == NULL);
+    plan_init(plan, m, r->next_portion == NULL && !r->publishes);
     plan->resp = r->resp;
     find_kinds(plan, m, r);
     bool must_be_large = size == PLAN_LARGE || (size == PLAN_FITTING && is_large(plan, m, r));

@@ -102,6 +102,7 @@ static void append_work(struct txn *t,
     work.command_count = (uint32_t)t->plan.command_count;
     work.body = buf_bytes(&t->plan.flat);
     work.time_ms = txn_choose_script_time(t);
+    work.told = txn_time_floor(t->m);
     struct script_request request = {.work = work};
     txn_name_witness(t->m, group->group, &request);
     script_request_append(out, &request);
@@ -351,8 +352,10 @@ static void sequence_if_slow(struct txn *t)
     uint64_t timeout_ms = txn_timeout_ms(t->m);
     uint64_t slow_ms = env_patience_ms(t->m->env, timeout_ms / SLOW_DIVISOR, SLOW_TRIPS);
     uint64_t rest_us = (timeout_ms - MIN(slow_ms, timeout_ms / 2) + TXN_GRACE_MS) * MS_US;
-    if (env_now_us(t->m->env) + rest_us >= t->timeout.deadline.due_us && !t->is_carrier &&
-        txn_may_sequence(t)) {
+    /* A carrier has only reads if their keys have changed under a span already. */
+    bool is_slow = t->is_carrier ? t->plan.way == TXN_WAY_READ
+                                 : env_now_us(t->m->env) + rest_us >= t->timeout.deadline.due_us;
+    if (is_slow && txn_may_sequence(t)) {
         t->failed_validations = TXN_READS_MAX;
         t->conflicts = MAX(t->conflicts, TXN_CONFLICTS_MAX);
     }
@@ -488,6 +491,7 @@ static void finish_unfit(struct txn *t)
 
 static void one_answered(struct txn *t, const struct txn_answer *answer)
 {
+    txn_hear_time(t->m, answer);
     if (answer->state == TXN_STATE_NONE && t->plan.way == TXN_WAY_SCRIPT) {
         plan_take_back(&t->plan, t->m);
         txn_begin(t);
@@ -497,6 +501,7 @@ static void one_answered(struct txn *t, const struct txn_answer *answer)
         txn_finish_error(t, TXN_FAILED, answer->replies);
     } else if (answer->state == TXN_STATE_COMMITTED &&
                answer->reply_count == t->plan.command_count && write_one(t, *answer)) {
+        txn_place_by_answer(t, answer);
         txn_finish(t, TXN_COMMITTED);
     } else {
         finish_unfit(t);
@@ -512,7 +517,7 @@ static void on_one(struct call *c)
     }
     if (txn_answer_of(c, &answer)) {
         one_answered(t, &answer);
-    } else if (c->outcome == REPLY_MOVED) {
+    } else if (c->outcome == REPLY_MOVED || txn_drops_order(t, c)) {
         txn_moved(t);
     } else if (call_is_refused(c)) {
         txn_finish_error(t, TXN_NOT_EXECUTED, buf_bytes(&c->reply));

@@ -77,6 +77,7 @@ static void replace_plan(struct txn *t, plan_fn *make)
         .watches = watches,
         .watch_count = list_watches(&old, watches),
         .is_strict = t->is_strict,
+        .publishes = t->publishes,
         .resp = t->resp,
     };
     make(t, &old, &r);
@@ -88,6 +89,7 @@ void txn_replan(struct txn *t)
 {
     reached("txn: a plan is replaced");
     ensure(t->withheld_group == 0);
+    t->must_read = false;
     replace_plan(t, t->watch != NULL ? plan_watch : t->plan.is_large ? plan_large : plan_commands);
 }
 

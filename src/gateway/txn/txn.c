@@ -101,6 +101,7 @@ static void txn_free(struct txn *t)
     txn_due_clear(&t->timeout);
     txn_forget_reads(t);
     plan_deinit(&t->plan);
+    mem_free(t->places);
     buf_deinit(&t->fetched.replies);
     t->m->memory -= t->charged;
     t->m->fetched_pages -= t->fetched.pages;
@@ -330,6 +331,12 @@ void txn_finish(struct txn *t, enum txn_outcome outcome)
     if (t->is_barrier_up) {
         router_end_barrier(m->router, &t->barrier);
     }
+    /* If its messages are lost, its numbers must stay missing. */
+    struct commit_place *places = outcome == TXN_COMMITTED ? t->places : NULL;
+    if (places != NULL) {
+        t->places = NULL;
+        pubsub_commit_begin(m->options.scripts->pubsub, places, t->plan.group_count);
+    }
     if (t->reads_busy == 0) {
         txn_free(t);
     }
@@ -341,6 +348,10 @@ void txn_finish(struct txn *t, enum txn_outcome outcome)
             count_outcome(&m->counts, outcome);
         }
         request->done(request, outcome);
+    }
+    if (places != NULL) {
+        pubsub_commit_end(m->options.scripts->pubsub);
+        mem_free(places);
     }
 }
 
@@ -683,7 +694,7 @@ static void start(struct txn *t, struct router_pipeline *pipeline)
 
 void txn_moved(struct txn *t)
 {
-    ensure(t->reads_busy == 0 && plan_is_outdated(&t->plan, t->m));
+    ensure(t->reads_busy == 0 && (t->must_read || plan_is_outdated(&t->plan, t->m)));
     if (t->request != NULL && t->request->absence_id.node != 0) {
         txn_finish(t, TXN_CHANGED); /* The new group would not see the lock end (SPLIT-12). */
     } else if (!t->is_barrier_up) {
@@ -709,6 +720,7 @@ void txn_submit(struct txn_manager *m, struct txn_request *r)
     t->resp = r->resp;
     r->txn = t;
     t->is_carrier = r->is_carrier;
+    t->publishes = r->publishes;
     m->counts.open -= r->is_carrier ? 1 : 0; /* It is no client's. */
     bool is_direct = r->is_carrier || r->absence_id.node != 0;
     plan_make(&t->plan, m, r, is_direct ? PLAN_DIRECT : PLAN_FITTING);

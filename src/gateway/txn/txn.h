@@ -92,6 +92,7 @@ struct txn_request {
     const struct txn_compare *watches; /* borrowed until txn_submit returns */
     size_t watch_count;
     bool is_strict;
+    bool publishes; /* done() sends messages of no script. This needs LEVEL_COMMIT_ORDER. */
     uint8_t resp;
     uint32_t staleness_ms;            /* as in struct router_request; only for a lone command */
     struct router_pipeline *pipeline; /* orders it among the connection's other commands */
@@ -124,6 +125,8 @@ size_t txn_portion(const struct txn_manager *m, size_t command_count);
  * not, *out_error points to a static error text.
  */
 bool txn_allows(const struct command *command, unsigned level, const char **out_error);
+/* Returns what script_time_args does. */
+const struct bytes *txn_time_args(struct txn_manager *m);
 /* Returns whether no single group can or should run the command, so that it needs a transaction. */
 bool txn_needs(const struct router *router,
                const struct command *command,

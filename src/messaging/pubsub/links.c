@@ -20,17 +20,17 @@ void links_tell(struct pubsub *p, const struct pubsub_record *record)
     size_t at = p->outbox.size;
     p->is_quiet = false;
     p->position++;
-    p->own.published += record->type == PUBSUB_MESSAGE ? 1 : 0;
+    p->own.published += pubsub_record_is_counted(record) ? 1 : 0;
     if (p->link_count == 1) {
         return;
     }
     pubsub_record_append(&p->outbox, record);
-    if (record->type == PUBSUB_MESSAGE) {
+    if (pubsub_record_is_counted(record)) {
         struct bytes added = bytes_of(p->outbox.data + at, p->outbox.size - at);
         uint64_t now_us = env_now_us(p->options.env);
         distances_update(p, now_us);
         recent_add(&p->recent, added, now_us);
-        if (p->has_farther) {
+        if (p->has_farther && (record->type == PUBSUB_MESSAGE || record->type == PUBSUB_ORDERED)) {
             distances_note_message(p, record->topic);
         }
     } else {
@@ -147,6 +147,7 @@ static void greet(struct pubsub *p, uint32_t node)
         }
     }
     append_own(p, l, has_level, &records);
+    publish_append_counts(p, &records);
     if (p->passes_setting_on) {
         struct pubsub_record setting = setting_record(p);
         pubsub_record_append(&records, &setting);
@@ -254,6 +255,16 @@ static void take_record(struct pubsub *p, uint32_t sender, const struct pubsub_r
             work_queue_add_record(p, sender, r);
         }
         return;
+    case PUBSUB_ORDERED:
+    case PUBSUB_COMMIT:
+    case PUBSUB_COUNT:
+        if (tallies_count_message(links_of(p, sender))) {
+            pubsub_order_take(p, sender, r);
+        }
+        return;
+    case PUBSUB_KNOWN_COUNT:
+        pubsub_order_take(p, sender, r);
+        return;
     case PUBSUB_INTEREST:
         work_queue_add_record(p, sender, r);
         return;
@@ -282,7 +293,7 @@ static bool are_valid(struct bytes records, uint32_t sender, bool is_introductio
     bool is_linked = !is_introduction;
     struct pubsub_record r;
     while (records.size > 0) {
-        if (!pubsub_record_take(&records, &r) || (r.type == PUBSUB_MESSAGE && !is_linked)) {
+        if (!pubsub_record_take(&records, &r) || (pubsub_record_is_counted(&r) && !is_linked)) {
             return false;
         }
         if (pubsub_record_is_tally(&r)) {
@@ -323,7 +334,7 @@ enum status links_receive(struct pubsub *p, uint32_t node, struct bytes message)
         .position = position,
         .connection = p->channel.links[node].connection,
     };
-    work_queue_add(p, acknowledgement);
+    pubsub_order_acknowledge(p, acknowledgement);
     l->acked = MAX(l->acked, acked);
     return STATUS_OK;
 }

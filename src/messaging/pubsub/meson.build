@@ -6,6 +6,8 @@ pubsub_lib = static_library(
         'bundle.c',
         'distances.c',
         'links.c',
+        'order.c',
+        'publish.c',
         'pubsub.c',
         'recent.c',
         'record.c',

@@ -4,8 +4,6 @@
 #include "base/units.h"
 #include "messaging/pubsub/pubsub_internal.h"
 
-/* The outbox is sent before the turn ends if it has grown this large. */
-#define OUTBOX_BYTES_MAX (256u * KIB)
 /* A majority gets at least so many round trips, in which a lost link can also come back. */
 #define TIMEOUT_TRIPS 16u
 /* On full links it gets up to this long, as other commands do. */
@@ -36,16 +34,6 @@ void pubsub_count_node(struct pubsub *p, uint32_t node, bool is_counted)
     p->counted -= l->is_counted ? 1 : 0;
     l->is_counted = is_counted && node != p->options.node;
     p->counted += l->is_counted ? 1 : 0;
-}
-
-void pubsub_publish(struct pubsub *p, struct topic_name channel, struct bytes text)
-{
-    struct pubsub_record message = {.type = PUBSUB_MESSAGE, .topic = channel, .text = text};
-    links_tell(p, &message);
-    if (p->outbox.size >= OUTBOX_BYTES_MAX) {
-        links_send(p);
-    }
-    work_queue_add_record(p, p->options.node, &message);
 }
 
 /* The clock orders this after settings that this node has not heard of, such as before a restart.
@@ -82,7 +70,8 @@ static bool is_settled(const struct pubsub *p, const struct pubsub_waiter *w)
             quorum_add(&have_it, l);
         }
     }
-    return !w->needs_majority || pubsub_is_majority(p, have_it);
+    return !w->needs_majority ||
+           (pubsub_is_majority(p, have_it) && !pubsub_order_holds_own(p, w->position));
 }
 
 static struct pubsub_waiter *first_waiter(const struct pubsub *p)
@@ -168,6 +157,7 @@ static void tick_due(struct env_timer *timer)
     p->is_quiet = false;
     tallies_tick(p);
     tallies_settle(p, true);
+    pubsub_order_tick(p);
     finish_waiters(p);
 }
 
@@ -180,7 +170,8 @@ void pubsub_flush(struct pubsub *p)
         work_queue_work(p);
     }
     pubsub_deliver_bundle(p);
-    if (has_work_queue) {
+    if (has_work_queue || p->order.has_released_own) {
+        p->order.has_released_own = false;
         finish_waiters(p);
     }
     p->work_queue.steps = 0;
@@ -198,7 +189,8 @@ void pubsub_flush(struct pubsub *p)
     if (links_send_untold(p) || has_work_queue) {
         env_timer_start(p->options.env, &p->again, 0);
     }
-    if (!p->is_stopped && (first_waiter(p) != NULL || links_have_work(p))) {
+    if (!p->is_stopped &&
+        (first_waiter(p) != NULL || links_have_work(p) || pubsub_order_lacks_commits(p))) {
         env_timer_start_if_idle(p->options.env, &p->tick, PUBSUB_TICK_MS);
     }
 }
@@ -256,6 +248,9 @@ struct pubsub *pubsub_create(const struct pubsub_options *options)
     }
     p->own = (struct tally){.start_number = options->start_number, .nonce = options->nonce};
     recent_init(&p->recent);
+    pubsub_order_init(p);
+    buf_init(&p->commit.places, BUF_UNBOUNDED);
+    buf_init(&p->commit.encoded, BUF_UNBOUNDED);
     p->topics.seed = options->hash_seed;
     for (size_t kind = 0; kind < TOPIC_KIND_COUNT; kind++) {
         list_init(&p->by_kind[kind]);
@@ -293,6 +288,9 @@ void pubsub_destroy(struct pubsub *p)
         ensure(p->subscription_count == 0);
         topics_deinit(p);
         recent_deinit(&p->recent);
+        pubsub_order_deinit(p);
+        buf_deinit(&p->commit.places);
+        buf_deinit(&p->commit.encoded);
         hash_index_deinit(&p->subscriptions);
         buf_deinit(&p->key);
         buf_deinit(&p->fan_out.channel);

@@ -57,7 +57,8 @@ struct pubsub_options {
     uint32_t start_number;
     uint64_t nonce;        /* random and not 0; tells this process from one with its start number */
     const uint32_t *level; /* the cluster's, read anew each time */
-    uint32_t timeout_ms;   /* for the acknowledgements of a majority */
+    const uint32_t *group_count; /* likewise; may be NULL */
+    uint32_t timeout_ms;         /* for the acknowledgements of a majority */
     bool excuses_full_links; /* That time does not run while the links to a majority are full. */
     uint64_t hash_seed;
     struct capacity capacity;
@@ -77,6 +78,11 @@ void pubsub_destroy(struct pubsub *p);
 /* Returns whether this node is linked to a majority. Only then may a client subscribe (PUBSUB-2).
  */
 bool pubsub_has_majority(const struct pubsub *p);
+/*
+ * Returns false while a node that has just started may not know how many commits the groups have
+ * published. A subscriber would be disconnected when it learns that. Ask again in each turn.
+ */
+bool pubsub_knows_commits(struct pubsub *p);
 /* Returns whether this node can take that many more subscriptions, with names of that size. */
 bool pubsub_has_room(const struct pubsub *p, size_t count, size_t name_bytes);
 /* Keeps such room for an active subscriber, until the next call or until it leaves. */
@@ -124,6 +130,24 @@ static inline uint64_t pubsub_steps_for(struct pubsub_audience audience)
  * text must fit their limits.
  */
 void pubsub_publish(struct pubsub *p, struct topic_name channel, struct bytes text);
+
+/* The owner embeds this in a connection. It names the last commit that has published for it. */
+struct publisher {
+    uint32_t group;
+    uint64_t number; /* 0 if there is none */
+};
+/* Publishes a client's message, behind its earlier ones. */
+void pubsub_publish_from(struct pubsub *p,
+                         struct publisher *from,
+                         const struct pubsub_record *message,
+                         bool is_of_commit);
+/*
+ * These enclose the answers to all requests of a commit that groups have numbered. Subscribers get
+ * what is published meanwhile in the place of that commit (PUBSUB-13). A number that is not known
+ * is 0, and becomes a gap.
+ */
+void pubsub_commit_begin(struct pubsub *p, const struct commit_place *places, size_t count);
+void pubsub_commit_end(struct pubsub *p);
 
 /* The caller owns the waiter, and keeps it alive until done() or the end of the node. */
 struct pubsub_waiter {
@@ -194,6 +218,14 @@ MUST_CHECK bool pubsub_each_topic(const struct pubsub *p,
 
 /* ---- calls from the node --------------------------------------------------------------------- */
 
+struct group_commits {
+    uint32_t group;
+    uint64_t count; /* of the numbers that it has given out */
+    uint32_t parent;
+    uint64_t parent_count; /* when it was split off */
+};
+/* A leader calls this at short intervals, so that all nodes find a lost commit (PUBSUB-14). */
+void pubsub_announce_commits(struct pubsub *p, const struct group_commits *commits);
 /* Says whether a node counts for majorities. Linked nodes get all messages in any case. */
 void pubsub_count_node(struct pubsub *p, uint32_t node, bool is_counted);
 /* Says whether a node votes in the metadata group. Each majority needs most of those (PUBSUB-2). */

@@ -55,12 +55,13 @@ enum distance {
     DISTANCE_FAR,    /* only while a majority lacks without it */
 };
 
-/* This is what a node knows of another one. Of its own link it uses only is_voter. */
+/* This is what a node knows of another one. Of its own link it uses only is_voter and held. */
 struct link {
     struct tally tallies[PUBSUB_TALLIES];
     /* This is the process whose introduction has come, so that its later messages arrive, or NULL.
      */
     struct tally *linked;
+    struct list held;     /* its records that wait in order.c, oldest first */
     struct topic *untold; /* It has yet to hear of our interest from this topic on; may be NULL. */
     uint64_t messages;    /* of that process, up to the last one that has arrived over this link */
     uint64_t received;    /* the other node's position, as far as it has taken effect here */
@@ -134,6 +135,35 @@ struct bundle {
     struct buf resp3;
 };
 
+/* This is what a node knows of one group's commits that publish. */
+struct commits {
+    uint64_t count;       /* The group has at least so many. */
+    uint64_t passed;      /* No subscriber here lacks a message of these. */
+    uint64_t announced;   /* the highest count that a leader has published */
+    uint32_t grace_ticks; /* for so long the next one has been missing */
+    bool is_known;
+};
+
+struct order {
+    struct commits groups[LIMIT_GROUPS + 1];
+    uint32_t group_last; /* the highest that is known */
+    struct omap waiting; /* held records, by what they wait for */
+    uint64_t held_bytes;
+    uint64_t arrivals;
+    uint64_t asked_us;     /* when a client first wanted to subscribe */
+    bool has_begun;        /* Clients may subscribe. */
+    bool has_released_own; /* A waiter may have become settled. */
+    struct buf scratch;
+};
+
+/* The gateway is answering the requests of this commit. */
+struct open_commit {
+    bool is_open;
+    struct publisher own; /* one of its numbers, or zeros if none is known */
+    struct buf places;    /* struct commit_place; empty while `own` is zeros */
+    struct buf encoded;   /* scratch */
+};
+
 struct pubsub {
     struct pubsub_options options;
     struct omap topics;                    /* by kind and name */
@@ -159,6 +189,8 @@ struct pubsub {
     struct work_queue work_queue;
     struct fan_out fan_out;
     struct bundle bundle;
+    struct order order;
+    struct open_commit commit;
     struct topic *unforgotten; /* A job that walks all topics goes on here. Otherwise it is NULL. */
     struct env_timer again;    /* forces another turn */
     struct env_timer tick;
@@ -216,6 +248,23 @@ bool pubsub_is_majority(const struct pubsub *p, struct quorum others);
 /* Makes the messages that wait for a majority need new acknowledgements (PUBSUB-8). */
 void pubsub_renew_waiters(struct pubsub *p);
 void pubsub_await_others(struct pubsub *p, struct pubsub_waiter *w);
+
+/* publish.c */
+/* Appends what this node knows of the groups' counts, for an introduction. */
+void publish_append_counts(const struct pubsub *p, struct buf *out);
+
+/* order.c */
+void pubsub_order_init(struct pubsub *p);
+void pubsub_order_deinit(struct pubsub *p);
+/* Takes a record with places, from any node. */
+void pubsub_order_take(struct pubsub *p, uint32_t node, const struct pubsub_record *r);
+/* Gives the job to the work queue once the records that have come before it are there. */
+void pubsub_order_acknowledge(struct pubsub *p, struct job acknowledgement);
+/* Returns whether a record of this process, up to that position, is still held here. */
+bool pubsub_order_holds_own(const struct pubsub *p, uint64_t position);
+bool pubsub_order_lacks_commits(const struct pubsub *p);
+/* Drops the subscribers if a commit has been missing for too long. */
+void pubsub_order_tick(struct pubsub *p);
 
 /* work_queue.c */
 /* These two do the work at once, as far as nothing waits and the turn has steps left. */

@@ -5,6 +5,41 @@
 
 /* A header has the type, the kind of topic, and two numbers that depend on the type. */
 #define HEADER_BYTES 10u
+#define PLACE_BYTES 18u
+
+void commit_place_append(struct buf *places, struct commit_place place)
+{
+    struct encoder e = encoder_append(places, PLACE_BYTES);
+    encode_u16(&e, (uint16_t)place.group);
+    encode_u64(&e, place.after);
+    encode_u64(&e, place.number);
+}
+
+bool commit_place_take(struct bytes *places, struct commit_place *out_place)
+{
+    struct decoder d = decoder_of(*places);
+    out_place->group = decode_u16(&d);
+    out_place->after = decode_u64(&d);
+    out_place->number = decode_u64(&d);
+    if (d.has_failed || out_place->group == 0 || out_place->group > LIMIT_GROUPS ||
+        (out_place->number != 0 && out_place->number <= out_place->after)) {
+        return false;
+    }
+    *places = d.rest;
+    return true;
+}
+
+static bool has_places(const struct pubsub_record *r)
+{
+    return r->type >= PUBSUB_ORDERED && r->type <= PUBSUB_KNOWN_COUNT;
+}
+
+static bool are_places(struct bytes places)
+{
+    for (struct commit_place place; commit_place_take(&places, &place);) {
+    }
+    return places.size == 0;
+}
 
 size_t topic_name_bytes_max(enum topic_kind kind)
 {
@@ -44,11 +79,14 @@ void pubsub_record_append(struct buf *out, const struct pubsub_record *r)
     struct encoder e = encoder_append(out, HEADER_BYTES);
     encode_u8(&e, (uint8_t)r->type);
     encode_u8(&e, (uint8_t)r->topic.kind);
-    if (r->type == PUBSUB_MESSAGE || r->type == PUBSUB_INTEREST) {
+    if (r->type == PUBSUB_MESSAGE || r->type == PUBSUB_INTEREST || has_places(r)) {
         encode_u32(&e, (uint32_t)r->topic.name.size);
-        encode_u32(&e, (uint32_t)(r->type == PUBSUB_MESSAGE ? r->text.size : r->count));
+        encode_u32(&e, (uint32_t)(r->type == PUBSUB_INTEREST ? r->count : r->text.size));
         buf_append_bytes(out, r->topic.name);
         buf_append_bytes(out, r->text);
+        if (has_places(r)) {
+            buf_append_sized(out, r->places);
+        }
         return;
     }
     encode_u32(&e, r->node);
@@ -68,10 +106,12 @@ bool pubsub_record_take(struct bytes *rest, struct pubsub_record *r)
     r->topic.kind = (enum topic_kind)decode_u8(&d);
     uint32_t first = decode_u32(&d);
     uint32_t second = decode_u32(&d);
-    if (r->type == PUBSUB_MESSAGE) {
+    if (r->type == PUBSUB_MESSAGE || has_places(r)) {
         decoder_require(&d, r->topic.kind != TOPIC_PATTERN && second <= LIMIT_MESSAGE_BYTES);
         r->topic.name = decode_bytes(&d, first);
         r->text = decode_bytes(&d, second);
+        r->places = has_places(r) ? decode_sized(&d) : (struct bytes){0};
+        decoder_require(&d, r->places.size == 0 || are_places(r->places));
     } else if (r->type == PUBSUB_INTEREST) {
         decoder_require(&d, second <= LIMIT_CONNECTIONS);
         r->topic.name = decode_bytes(&d, first);

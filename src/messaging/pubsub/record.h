@@ -26,7 +26,23 @@ enum pubsub_record_type {
     PUBSUB_POLL = 6,        /* The same, and the receiver must pass on its news at once. */
     /* From LEVEL_OPTION_EDITS on, this replaces SETTING. It adds `age_ms`. */
     PUBSUB_AGED_SETTING = 7,
+    /* These have `places`, and need LEVEL_COMMIT_ORDER. */
+    PUBSUB_ORDERED = 8,      /* This is a message that must follow others. */
+    PUBSUB_COMMIT = 9,       /* All messages of the commit with these numbers have been sent. */
+    PUBSUB_COUNT = 10,       /* The leader of a group says that it has given out so many numbers. */
+    PUBSUB_KNOWN_COUNT = 11, /* An introduction says the same, as far as its sender knows. */
 };
+
+/* A group numbers its commits that publish. This says where a record stands among them. */
+struct commit_place {
+    uint32_t group;
+    uint64_t after;  /* It follows the commits up to this number. */
+    uint64_t number; /* of its own commit in this group, or 0 */
+};
+
+void commit_place_append(struct buf *places, struct commit_place place);
+/* Returns false if there is no valid one. */
+MUST_CHECK bool commit_place_take(struct bytes *inout_places, struct commit_place *out_place);
 
 /* A topic is what a client subscribes to. */
 struct topic_name {
@@ -38,6 +54,7 @@ struct pubsub_record {
     enum pubsub_record_type type;
     struct topic_name topic;
     struct bytes text;
+    struct bytes places;
     uint32_t node;
     uint32_t start_number;
     uint32_t flags;
@@ -49,6 +66,12 @@ struct pubsub_record {
 static inline bool pubsub_record_is_tally(const struct pubsub_record *r)
 {
     return r->type == PUBSUB_TALLY || r->type == PUBSUB_NONCE_TALLY || r->type == PUBSUB_POLL;
+}
+
+/* Tallies count these records, and introductions repeat them. */
+static inline bool pubsub_record_is_counted(const struct pubsub_record *r)
+{
+    return r->type == PUBSUB_MESSAGE || (r->type >= PUBSUB_ORDERED && r->type <= PUBSUB_COUNT);
 }
 
 /* Returns the longest name that a topic of this kind may have. */

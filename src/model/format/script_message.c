@@ -53,7 +53,8 @@ static enum status request_of(struct bytes argument,
         return STATUS_MALFORMED;
     }
     enum status status = decode(d.rest, &out_request->work);
-    bool is_strange = status == STATUS_OK && (out_request->work.flags & ~(unsigned)TXN_STRICT) != 0;
+    bool is_strange = status == STATUS_OK &&
+                      (out_request->work.flags & ~(unsigned)(TXN_STRICT | TXN_PUBLISHES)) != 0;
     return is_strange ? STATUS_MALFORMED : status;
 }
 
@@ -75,7 +76,7 @@ void script_request_repeat(uint8_t *command)
 void script_outcome_append(struct buf *out, const struct script_outcome *o)
 {
     struct txn_work work = o->work;
-    size_t work_bytes = txn_work_head_bytes(0, work.compares.size) + work.body.size;
+    size_t work_bytes = txn_work_head_bytes(0, work.compares.size, work.told) + work.body.size;
     work.id = (struct txn_id){o->request.node, o->request.start_number, o->request.sequence};
     work.watermark = o->watermark;
     struct encoder e = encoder_append(out, OUTCOME_HEADER_BYTES);
@@ -104,7 +105,7 @@ static enum status next_outcome(struct bytes *outcomes,
     if (status != STATUS_OK) {
         return status;
     }
-    if (o->work.flags != 0 || o->work.participant_count != 0) {
+    if ((o->work.flags & ~(unsigned)TXN_PUBLISHES) != 0 || o->work.participant_count != 0) {
         return STATUS_MALFORMED;
     }
     o->request = (struct request_id){o->work.id.node, o->work.id.start_number, o->work.id.sequence};

@@ -224,7 +224,8 @@ void state_row_encode(struct buf *out, const struct state_row *row)
     encode_u8(&e, row->level == LEVEL_FIRST ? STATE_ROW_FIRST : STATE_ROW_VERSION);
     size_t count_at = (size_t)(encoder_advance(&e, 1) - out->data);
     encode_u16(&e, (uint16_t)row->level);
-    encode_zeros(&e, 4);
+    encode_u8(&e, commit_order_is_used(&row->order));
+    encode_zeros(&e, 3);
     encode_u64(&e, base->index);
     encode_u64(&e, base->term);
     encode_u64(&e, row->time_ms);
@@ -271,6 +272,11 @@ void state_row_encode(struct buf *out, const struct state_row *row)
     }
     if (row->level >= LEVEL_STANDBY_READS && loading_takes_deltas(&row->load)) {
         overlay_append(out, &row->overlay);
+    }
+    if (commit_order_is_used(&row->order)) {
+        buf_append_u64(out, row->order.told_us);
+        buf_append_u64(out, row->order.count);
+        buf_append_u64(out, row->order.parent_count);
     }
     uint8_t count = append_databases(out, row->databases, row->level);
     out->data[count_at] = count;
@@ -349,13 +355,20 @@ enum status state_row_decode(struct bytes value, struct state_row *out_row)
     if (row.level > LEVEL_NEWEST) {
         return STATUS_UNSUPPORTED;
     }
-    decoder_require(&d, decode_zeros(&d, 4));
+    bool has_order = decode_bool(&d);
+    decoder_require(&d, decode_zeros(&d, 3));
     row.base.index = decode_u64(&d);
     row.base.term = decode_u64(&d);
     row.time_ms = decode_u64(&d);
     row.operations = decode_u64(&d);
     uint64_t config_index = decode_u64(&d);
     decode_fields_of_levels(&d, &row);
+    if (has_order) {
+        row.order.told_us = decode_u64(&d);
+        row.order.count = decode_u64(&d);
+        row.order.parent_count = decode_u64(&d);
+        decoder_require(&d, commit_order_is_used(&row.order));
+    }
     decoder_require(&d, decode_databases(&d, count, &row));
     if (config_index > 0) {
         decoder_require(&d, engine_config_decode(decode_rest(&d), &row.base.config) == STATUS_OK);

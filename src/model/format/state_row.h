@@ -35,6 +35,18 @@ struct lane_clock {
     uint64_t time_ms;
 };
 
+/* By this, scripts and transactions order what they show outside the group's keys. */
+struct commit_order {
+    uint64_t told_us;      /* the highest result of TIME in any entry (TIME-2) */
+    uint64_t count;        /* the number of the last commit that publishes (PUBSUB-13) */
+    uint64_t parent_count; /* that of the group's parent, at the split */
+};
+
+static inline bool commit_order_is_used(const struct commit_order *order)
+{
+    return order->told_us != 0 || order->count != 0;
+}
+
 struct state_row {
     struct replica_base base; /* without a configuration: config.index 0 and no members */
     unsigned level;           /* the group's level (base/level.h) */
@@ -57,6 +69,7 @@ struct state_row {
     struct lane_clock lane;          /* from LEVEL_LEASE_PRIORITY on */
     struct history history;          /* from LEVEL_HISTORY on */
     struct overlay overlay;          /* from LEVEL_STANDBY_READS on, while the load takes deltas */
+    struct commit_order order;       /* once it is used, which needs LEVEL_COMMIT_ORDER */
 };
 
 /* Appends the row's value. At LEVEL_FIRST it uses the format of the first released build. */

@@ -10,16 +10,20 @@
 
 #define WORK_BYTES 56u /* followed by participants, compares, body */
 #define WORK_FLAGS_AT 32u
+/* With this flag, which struct txn_work does not show, the told time precedes the participants. */
+#define WORK_HAS_TOLD (1u << 11)
+#define TOLD_BYTES 16u
 #define COMPARE_BYTES 16u
 #define ORDER_BYTES 24u
 #define LOOK_BYTES 28u /* id, time, and 1 for a scan; followed by the body */
 #define KEY_BYTES 8u
-#define ANSWER_BYTES 32u /* followed by replies, versions, rows */
+#define ANSWER_BYTES 32u       /* followed by replies, versions, rows */
+#define ANSWER_ORDER_BYTES 16u /* told_us and commit_number follow, unless both are 0. */
 #define VERSION_BYTES 8u
 #define FLAGS_ALL                                                                                  \
     ((unsigned)(TXN_STRICT | TXN_WAITS_FOR_LOCKS | TXN_IS_EFFECTS | TXN_MUST_NOT_OVERTAKE |        \
                 TXN_HAS_RESERVED | TXN_IS_LARGE | TXN_IS_COMBINED | TXN_GROWS | TXN_IS_DENIABLE |  \
-                TXN_IS_SEQUENCED))
+                TXN_IS_SEQUENCED | TXN_PUBLISHES))
 #define FLAGS_OF_CUT ((unsigned)(TXN_STRICT | TXN_WAITS_FOR_LOCKS | TXN_MUST_NOT_OVERTAKE))
 
 static inline void encode_id(struct encoder *e, const struct txn_id *id)
@@ -115,9 +119,10 @@ static enum status check_compares(struct bytes compares, uint32_t count)
 
 /* ---- work ------------------------------------------------------------------------------------ */
 
-size_t txn_work_head_bytes(uint32_t participant_count, size_t compares_bytes)
+size_t txn_work_head_bytes(uint32_t participant_count, size_t compares_bytes, struct told_time told)
 {
-    return WORK_BYTES + (size_t)participant_count * TXN_PARTICIPANT_BYTES + compares_bytes;
+    return WORK_BYTES + (told.last_us != 0 ? TOLD_BYTES : 0) +
+           (size_t)participant_count * TXN_PARTICIPANT_BYTES + compares_bytes;
 }
 
 void txn_work_append(struct buf *out, const struct txn_work *w)
@@ -129,13 +134,17 @@ void txn_work_append(struct buf *out, const struct txn_work *w)
     encode_id(&e, &w->id);
     encode_u64(&e, w->watermark);
     encode_u64(&e, w->time_ms);
-    encode_u16(&e, (uint16_t)w->flags);
+    encode_u16(&e, (uint16_t)(w->flags | (w->told.last_us != 0 ? WORK_HAS_TOLD : 0)));
     encode_u16(&e, w->hold_ms);
     encode_u32(&e, w->participant_count);
     encode_u32(&e, w->compare_count);
     encode_u32(&e, (uint32_t)w->compares.size);
     encode_u32(&e, w->command_count);
     encode_u32(&e, w->piece);
+    if (w->told.last_us != 0) {
+        buf_append_u64(out, w->told.first_us);
+        buf_append_u64(out, w->told.last_us);
+    }
     buf_append_bytes(out, w->participants);
     buf_append_bytes(out, w->compares);
     buf_append_bytes(out, w->body);
@@ -178,6 +187,13 @@ enum status txn_work_open(struct bytes argument, struct txn_work *out_work)
     uint32_t compares_bytes = decode_u32(&d);
     w->command_count = decode_u32(&d);
     w->piece = decode_u32(&d);
+    w->told = (struct told_time){0};
+    if ((w->flags & WORK_HAS_TOLD) != 0) {
+        w->flags &= ~WORK_HAS_TOLD;
+        w->told.first_us = decode_u64(&d);
+        w->told.last_us = decode_u64(&d);
+        decoder_require(&d, w->told.last_us != 0 && w->told.first_us <= w->told.last_us);
+    }
     if ((w->flags & ~FLAGS_ALL) != 0 || (w->piece != 0 && (w->flags & TXN_IS_LARGE) == 0) ||
         (w->hold_ms != 0 && (w->participant_count != 1 || (w->flags & ~FLAGS_OF_CUT) != 0))) {
         return STATUS_UNSUPPORTED;
@@ -331,6 +347,11 @@ enum status txn_key_take(struct bytes *keys, struct txn_key *out_key)
 
 /* ---- answers --------------------------------------------------------------------------------- */
 
+static bool has_order(const struct txn_answer *a)
+{
+    return (a->told_us | a->commit_number) != 0;
+}
+
 static bool write_answer(struct view *view, struct buf *out, const struct txn_answer *a)
 {
     ensure(a->versions.size % VERSION_BYTES == 0);
@@ -338,13 +359,17 @@ static bool write_answer(struct view *view, struct buf *out, const struct txn_an
     encode_u8(&e, (uint8_t)a->state);
     encode_u8(&e, a->is_watched);
     encode_u8(&e, a->has_traces);
-    encode_zeros(&e, 1);
+    encode_u8(&e, has_order(a));
     encode_u32(&e, a->reply_count);
     encode_u64(&e, a->prepared);
     encode_u32(&e, (uint32_t)a->replies.size);
     encode_u32(&e, (uint32_t)a->versions.size);
     encode_u32(&e, (uint32_t)a->rows.size);
     encode_u32(&e, (uint32_t)a->pages.size);
+    if (has_order(a)) {
+        buf_append_u64(out, a->told_us);
+        buf_append_u64(out, a->commit_number);
+    }
     return view_append(view, out, a->replies) && view_append(view, out, a->versions) &&
            view_append(view, out, a->rows) && view_append(view, out, a->pages);
 }
@@ -357,7 +382,8 @@ void txn_answer_append(struct buf *out, const struct txn_answer *a)
 
 bool txn_answer_reply(struct view *view, struct buf *reply, const struct txn_answer *a)
 {
-    size_t size = ANSWER_BYTES + a->replies.size + a->versions.size + a->rows.size + a->pages.size;
+    size_t size = ANSWER_BYTES + (has_order(a) ? ANSWER_ORDER_BYTES : 0) + a->replies.size +
+                  a->versions.size + a->rows.size + a->pages.size;
     size_t at = 0;
     resp_write_bulk_room(reply, size, &at);
     size_t end = reply->size;
@@ -365,6 +391,17 @@ bool txn_answer_reply(struct view *view, struct buf *reply, const struct txn_ans
     bool is_done = write_answer(view, reply, a);
     reply->size = end;
     return is_done;
+}
+
+void txn_answer_renumber(uint8_t *reply, size_t size, uint64_t commit_number)
+{
+    struct resp_value bulk;
+    struct bytes rest = bytes_of(reply, size);
+    if (resp_value_read(&rest, &bulk) == STATUS_OK && bulk.type == RESP_TYPE_BULK &&
+        bulk.text.size >= ANSWER_BYTES + ANSWER_ORDER_BYTES) {
+        put_u64_le(reply + (bulk.text.data - reply) + ANSWER_BYTES + sizeof(uint64_t),
+                   commit_number);
+    }
 }
 
 /* Returns true if the bytes are exactly `count` RESP values. */
@@ -397,10 +434,14 @@ enum status txn_answer_read(struct bytes reply, struct txn_answer *out_answer)
     struct txn_answer a = {.state = (enum txn_state)decode_u8(&d)};
     a.is_watched = decode_bool(&d);
     a.has_traces = decode_bool(&d);
-    decoder_require(&d, a.state <= TXN_STATE_FINISHED && decode_zeros(&d, 1));
+    bool is_ordered = decode_bool(&d);
+    decoder_require(&d, a.state <= TXN_STATE_FINISHED);
     a.reply_count = decode_u32(&d);
     a.prepared = decode_u64(&d);
     struct decoder sizes = decoder_of(decode_bytes(&d, 4 * sizeof(uint32_t)));
+    a.told_us = is_ordered ? decode_u64(&d) : 0;
+    a.commit_number = is_ordered ? decode_u64(&d) : 0;
+    decoder_require(&d, is_ordered == has_order(&a));
     a.replies = decode_bytes(&d, decode_u32(&sizes));
     a.versions = decode_bytes(&d, decode_u32(&sizes));
     a.rows = decode_bytes(&d, decode_u32(&sizes));

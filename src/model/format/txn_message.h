@@ -45,6 +45,14 @@ enum txn_flags {
     TXN_IS_DENIABLE = 1u << 8, /* Without room, Redis would have answered OOM. */
     /* The PREPARE only takes locks, which it shares with others of its kind (LEVEL_PIPELINES). */
     TXN_IS_SEQUENCED = 1u << 9,
+    /* Its commit has messages, and takes the group's next number (LEVEL_COMMIT_ORDER). */
+    TXN_PUBLISHES = 1u << 10,
+};
+
+/* These are the first and the last result of TIME in a run, or zeros (LEVEL_COMMIT_ORDER). */
+struct told_time {
+    uint64_t first_us;
+    uint64_t last_us;
 };
 
 /* ---- EXEC, EXECREAD, PREPARE ----------------------------------------------------------------- */
@@ -90,6 +98,7 @@ struct txn_work {
     struct txn_id id;
     uint64_t watermark; /* finished watermark of the coordinator's process */
     uint64_t time_ms;
+    struct told_time told; /* In SCRIPTRUN, `last_us` is what the run's TIME must exceed. */
     unsigned flags;
     uint16_t hold_ms; /* 0, or the bound of a cut that gives way (LEVEL_CUT_LAPSE) */
     uint32_t piece;   /* with TXN_IS_LARGE: how far the sequence is above that of the head */
@@ -104,7 +113,9 @@ struct txn_work {
 void txn_compare_append(struct buf *compares, const struct txn_compare *compare);
 MUST_CHECK enum status txn_compare_take(struct bytes *compares, struct txn_compare *out_compare);
 /* Returns how many bytes precede the body. */
-size_t txn_work_head_bytes(uint32_t participant_count, size_t compares_bytes);
+size_t txn_work_head_bytes(uint32_t participant_count,
+                           size_t compares_bytes,
+                           struct told_time told);
 void txn_work_append(struct buf *out, const struct txn_work *work);
 /*
  * Decodes and validates everything except the arguments of the commands in the body. Returns
@@ -187,9 +198,13 @@ MUST_CHECK enum status txn_look_read(struct bytes argument, struct txn_look *out
  */
 struct txn_answer {
     enum txn_state state;
-    bool is_watched;      /* NO_COMPARE: a key that the client watches differs */
-    bool has_traces;      /* A remembered answer of scripts is as whole as the first (EARLY-5). */
-    uint64_t prepared;    /* CLOSE: prepared transactions of the closed start numbers */
+    bool is_watched;   /* NO_COMPARE: a key that the client watches differs */
+    bool has_traces;   /* A remembered answer of scripts is as whole as the first (EARLY-5). */
+    uint64_t prepared; /* CLOSE: prepared transactions of the closed start numbers */
+    /* From LEVEL_COMMIT_ORDER on, the gateway's next TIME must exceed this. */
+    uint64_t told_us;
+    /* Work that publishes has this: in a yes the group's last number, after the commit its own. */
+    uint64_t commit_number;
     uint32_t reply_count; /* RESP values in `replies`; for NO_ERROR just the error */
     struct bytes replies;
     /*
@@ -205,6 +220,8 @@ void txn_answer_append(struct buf *out, const struct txn_answer *answer);
 MUST_CHECK bool txn_answer_reply(struct view *view,
                                  struct buf *reply,
                                  const struct txn_answer *answer);
+/* Replaces commit_number, which must not be 0, in what txn_answer_reply has written. */
+void txn_answer_renumber(uint8_t *reply, size_t size, uint64_t commit_number);
 MUST_CHECK enum status txn_answer_read(struct bytes reply, struct txn_answer *out_answer);
 
 /* Appends a key's object, encoded as in its row and with its version. Empty means absent. */

@@ -81,8 +81,8 @@ bool txn_participants_ascend(struct bytes participants)
 
 size_t txn_record_size(const struct txn_record *r)
 {
-    return RECORD_BYTES + r->participants.size + r->locks.size + r->reply.size + r->effects.size +
-           r->work.size;
+    return RECORD_BYTES + (r->publishes ? sizeof r->commit_number : 0) + r->participants.size +
+           r->locks.size + r->reply.size + r->effects.size + r->work.size;
 }
 
 /* Returns true if the record has the fields that its state requires, and none that it forbids. */
@@ -119,7 +119,8 @@ static struct encoder encode_head(const struct txn_record *r, uint8_t *out_bytes
     struct encoder e = encoder_of(out_bytes, txn_record_size(r));
     encode_u8(&e, (uint8_t)r->state);
     encode_u8(&e, r->work.size > 0); /* It is 0 below LEVEL_PIPELINES. */
-    encode_zeros(&e, 2);
+    encode_u8(&e, r->publishes);
+    encode_zeros(&e, 1);
     encode_u32(&e, r->piece); /* It is 0 below LEVEL_LARGE. */
     encode_u64(&e, r->content_hash);
     encode_u64(&e, r->time_ms);
@@ -127,6 +128,9 @@ static struct encoder encode_head(const struct txn_record *r, uint8_t *out_bytes
     encode_u32(&e, r->lock_count);
     encode_u32(&e, (uint32_t)r->locks.size);
     encode_u32(&e, (uint32_t)r->reply.size);
+    if (r->publishes) {
+        encode_u64(&e, r->commit_number);
+    }
     encode_bytes(&e, r->participants);
     encode_bytes(&e, r->locks);
     return e;
@@ -158,7 +162,8 @@ enum status txn_record_open(struct bytes bytes, struct txn_record *out_record)
     struct decoder d = decoder_of(bytes);
     struct txn_record r = {.state = (enum txn_state)decode_u8(&d)};
     uint8_t is_sequenced = decode_u8(&d);
-    if (r.state > TXN_STATE_FINISHED || is_sequenced > 1 || !decode_zeros(&d, 2)) {
+    uint8_t publishes = decode_u8(&d);
+    if (r.state > TXN_STATE_FINISHED || is_sequenced > 1 || publishes > 1 || !decode_zeros(&d, 1)) {
         return STATUS_UNSUPPORTED;
     }
     r.piece = decode_u32(&d);
@@ -168,6 +173,8 @@ enum status txn_record_open(struct bytes bytes, struct txn_record *out_record)
     r.lock_count = decode_u32(&d);
     uint32_t locks_bytes = decode_u32(&d);
     uint32_t reply_bytes = decode_u32(&d);
+    r.publishes = publishes == 1;
+    r.commit_number = r.publishes ? decode_u64(&d) : 0;
     r.participants = decode_bytes(&d, (uint64_t)r.participant_count * TXN_PARTICIPANT_BYTES);
     r.locks = decode_bytes(&d, locks_bytes);
     r.reply = decode_bytes(&d, reply_bytes);

@@ -76,6 +76,9 @@ struct txn_record {
     uint32_t piece;        /* in a prepared piece: how far its sequence is above its head's */
     uint64_t content_hash; /* A repeated PREPARE must have the same txn_work_hash. */
     uint64_t time_ms;      /* transaction time; keys due by then count as expired (ORD-6) */
+    /* These two need LEVEL_COMMIT_ORDER. */
+    bool publishes;
+    uint64_t commit_number; /* as in struct txn_answer; only if it publishes */
     uint32_t participant_count;
     uint32_t lock_count;
     struct bytes participants; /* all groups involved, as ascending little-endian u16 */

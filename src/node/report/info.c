@@ -55,13 +55,17 @@ static void write_section(struct node *node,
                           struct buf *out)
 {
     struct readings r = {.node = node, .topology = client != NULL ? client->topology : NULL};
+    if (client != NULL && client->topology == NULL && client->scope != CLIENT_SCOPE_NODE) {
+        r.server = node->server_figures;
+    }
     buf_printf(out, "%s# %s\r\n", out->size > 0 ? "\r\n" : "", f->title);
     if (f->read != NULL) {
         f->read(&r);
     }
     for (f++; f < figures + figure_count && f->section == NULL; f++) {
         if (f->value != NULL) {
-            write_value(f, f->value(&r), out);
+            uint64_t own = f->value(&r);
+            write_value(f, r.server != NULL ? server_figures_value(r.server, f, own) : own, out);
         } else if (f->text != NULL) {
             f->text(&r, out);
         }

@@ -37,7 +37,11 @@ static void write_latency(void *ctx, const struct command_stat *stat)
 
 void lines_commands(const struct readings *r, struct buf *out)
 {
-    command_stats_each(&r->node->server.command_stats, write_command, out);
+    if (r->server != NULL) {
+        server_figures_each_command(r->server, write_command, out);
+    } else {
+        command_stats_each(&r->node->server.command_stats, write_command, out);
+    }
 }
 
 void lines_latencies(const struct readings *r, struct buf *out)
@@ -73,6 +77,11 @@ void lines_holds(const struct readings *r, struct buf *out)
 void lines_errors(const struct readings *r, struct buf *out)
 {
     const struct error_counts *errors = &r->node->server.errors;
+    struct error_counts sums;
+    if (r->server != NULL) {
+        server_figures_errors(r->server, &sums);
+        errors = &sums;
+    }
     for (size_t i = 0; i < errors->size; i++) {
         buf_printf(out,
                    "errorstat_%s:count=%" PRIu64 "\r\n",
@@ -105,13 +114,12 @@ void lines_loading_id(const struct readings *r, struct buf *out)
     }
 }
 
-/* Counts only the groups with a replica here. With one group, that is all or nothing. */
 void lines_keyspace(const struct readings *r, struct buf *out)
 {
     uint64_t now_ms = env_time_ms(r->node->env);
     for (unsigned database = 0; database < LIMIT_DATABASES; database++) {
         const struct key_readings *k =
-            r->topology != NULL ? &r->keys_led[database] : &r->keys_here[database];
+            r->topology != NULL ? &r->keys_led[database] : &r->keys[database];
         if (k->counts.keys > 0) {
             uint64_t average_ms = k->tally.seconds / MAX(k->tally.keys, 1u) * SECOND_MS;
             buf_printf(out, "db%u:keys=%" PRIu64, database, k->counts.keys);

@@ -4,6 +4,7 @@
 #include "model/data/history.h"
 #include "model/data/topology.h"
 #include "model/format/zk_message.h"
+#include "node/report/key_counts.h"
 #include "ports/front/zookeeper/port.h"
 
 static struct node_process process_of(const struct node *node)
@@ -144,9 +145,9 @@ void readings_of_zookeeper(struct readings *r)
     }
 }
 
-static void add_keys(struct key_readings sums[LIMIT_DATABASES],
-                     const struct shard *shard,
-                     uint64_t bands)
+void readings_add_keys(struct key_readings sums[LIMIT_DATABASES],
+                       const struct shard *shard,
+                       uint64_t bands)
 {
     for (uint8_t database = 0; database < LIMIT_DATABASES; database++) {
         struct view_counts counts = bands == UINT64_MAX ? shard_counts(shard, database)
@@ -159,16 +160,16 @@ static void add_keys(struct key_readings sums[LIMIT_DATABASES],
 
 void readings_of_keys(struct readings *r)
 {
+    key_counts_add_all(r->node->key_counts, r->keys);
     for (uint32_t g = NODE_GROUP_METADATA + 1; g < node_groups(r->node); g++) {
         const struct router_group *group = &r->node->groups[g];
         if (group->shard == NULL) {
             continue;
         }
-        add_keys(r->keys_here, group->shard, UINT64_MAX);
         if (r->topology != NULL && r->topology->is_spread) {
-            add_keys(r->keys_led, group->shard, topology_own_bands(r->topology));
+            readings_add_keys(r->keys_led, group->shard, topology_own_bands(r->topology));
         } else if (replica_is_leader(group->replica)) {
-            add_keys(r->keys_led, group->shard, UINT64_MAX);
+            readings_add_keys(r->keys_led, group->shard, UINT64_MAX);
         }
     }
 }

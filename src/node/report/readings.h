@@ -19,6 +19,7 @@ struct key_readings {
 struct readings {
     struct node *node;
     const struct topology *topology; /* This is set too if a client in Cluster mode asks. */
+    struct server_figures *server;   /* This is set too if the figures of all siblings count. */
     struct node_process process;
     struct server_client_counts clients;
     struct {
@@ -54,7 +55,7 @@ struct readings {
         uint64_t sessions;
     } zookeeper;
     struct txn_counts transactions;
-    struct key_readings keys_here[LIMIT_DATABASES];
+    struct key_readings keys[LIMIT_DATABASES];     /* of the whole cluster */
     struct key_readings keys_led[LIMIT_DATABASES]; /* or those of its bands (SLOTS-7) */
     struct {
         uint32_t leaderless;
@@ -74,6 +75,10 @@ void readings_of_replicas(struct readings *r);
 void readings_of_transactions(struct readings *r);
 void readings_of_zookeeper(struct readings *r);
 void readings_of_keys(struct readings *r);
+/* Adds the keys of a replica, in these bands. */
+void readings_add_keys(struct key_readings sums[LIMIT_DATABASES],
+                       const struct shard *shard,
+                       uint64_t bands);
 void readings_of_cluster(struct readings *r);
 
 #endif

@@ -123,7 +123,7 @@ static void write_databases(const struct readings *r, struct exposition *e, bool
 {
     for (unsigned database = 0; database < LIMIT_DATABASES; database++) {
         const struct view_counts *counts = &r->keys_led[database].counts;
-        if (database == 0 || r->keys_here[database].counts.keys > 0) {
+        if (database == 0 || r->keys[database].counts.keys > 0) {
             exposition_label_number(e, "db", database);
             exposition_value(e, is_expiring ? counts->expiring : counts->keys);
         }

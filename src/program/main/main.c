@@ -230,6 +230,9 @@ static int run_node(struct configuration *c, struct sibling *sibling, bool *out_
                                                      options->are_io_threads_always_active);
     node_options.stop_wanted_owner = &program;
     node_options.siblings = sibling != NULL ? &sibling->front : NULL;
+    if (sibling != NULL) {
+        node_options.sibling_figures = sibling->figures;
+    }
     struct http_port http = {.env = program.env, .options = options, .sibling = sibling};
     node_options.open_ports = http_port_open;
     node_options.open_ports_ctx = &http;

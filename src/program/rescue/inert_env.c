@@ -12,9 +12,9 @@ static uint64_t now_us(struct env *env)
     return env_now_us(outer_of(env));
 }
 
-static uint64_t wall_ms(struct env *env)
+static uint64_t wall_us(struct env *env)
 {
-    return env_wall_ms(outer_of(env));
+    return outer_of(env)->ops->wall_us(outer_of(env));
 }
 
 static uint64_t draw(struct env *env)
@@ -113,7 +113,7 @@ void inert_env_init(struct inert_env *e, struct env *outer)
 {
     static const struct env_ops ops = {
         .now_us = now_us,
-        .wall_ms = wall_ms,
+        .wall_us = wall_us,
         .random = draw,
         .timer_start = timer_start,
         .timer_stop = timer_stop,

@@ -30,6 +30,8 @@ enum message_kind {
     MESSAGE_CLIENTS = 24,  /* session: settings, pauses, invalidations, MONITOR (LEVEL_HOSTS) */
     MESSAGE_EPOCHS = 25,   /* node: the epochs that clients in Cluster mode see (LEVEL_HOSTS) */
     MESSAGE_ENSEMBLE = 26, /* node: figures for the four-letter words (LEVEL_ENSEMBLE) */
+    /* node: the keys of the groups that the sender leads (LEVEL_KEY_COUNTS) */
+    MESSAGE_KEY_COUNTS = 27,
 };
 
 /* The rooms of the gateway ask these (gateway/routine). The numbers are sent, so only append. */

@@ -391,6 +391,10 @@ uint64_t shard_hash(const struct shard *s)
     } else if (s->state.load.locks_from_ms != 0) {
         hash = mix(hash, s->state.load.locks_from_ms);
     }
+    if (commit_order_is_used(&s->state.order)) {
+        const struct commit_order *o = &s->state.order;
+        hash = mix(mix(mix(hash, o->told_us), o->count), o->parent_count);
+    }
     if (s->state.is_new) {
         hash = mix(hash, 1);
     }

@@ -93,6 +93,7 @@ static bool settle(struct applying *a)
         if (!is_ahead(s, &a->items[i].outcome)) {
             shard_advance_time(s, a->items[i].outcome.work.time_ms);
         }
+        shard_take_told_time(s, &a->items[i].outcome.work);
         (void)judge(s, &a->items[i].outcome, &reply);
         is_watching = is_watching || has_watches(a->items[i].outcome.work.compares);
     }
@@ -213,12 +214,27 @@ static bool write_all(const struct applying *a)
     return is_done;
 }
 
+/* The reply was written before the commit had its number. */
+static void conclude_published(struct shard *s, const struct script_outcome *o)
+{
+    struct buf reply = buf_empty(BUF_UNBOUNDED);
+    uint64_t number = ++s->state.order.count;
+    buf_append_bytes(&reply, o->reply);
+    txn_answer_renumber(reply.data, reply.size, number);
+    client_sessions_remember_whole(s->state.client_sessions, &o->request, buf_bytes(&reply));
+    buf_deinit(&reply);
+    script_queue_renumber(s, &o->request, number);
+    script_queue_answer(s, &o->request, NULL);
+}
+
 static void conclude(struct shard *s, const struct applied *item)
 {
     const struct script_outcome *o = &item->outcome;
     struct bytes remembered;
     if (judge(s, o, &remembered) != REQUEST_NEW) {
         script_queue_answer(s, &o->request, &remembered);
+    } else if (item->is_good && (o->work.flags & TXN_PUBLISHES) != 0) {
+        conclude_published(s, o);
     } else if (item->is_good) {
         client_sessions_remember_whole(s->state.client_sessions, &o->request, o->reply);
         script_queue_answer(s, &o->request, NULL);

@@ -137,6 +137,7 @@ static void answer(const struct joined *j)
         .reply_count = j->done.commands,
         .replies = bytes_of(r->batch->replies.data, j->done.replies),
     };
+    script_note_order(r, &r->answer);
     exec_answer(&r->job->reply, &r->answer);
     r->may_keep_all = r->job->reply.size <= j->room + ANSWER_HEAD_BYTES &&
                       j->done.replies - j->written.replies <= CLIENT_SESSION_REPLY_BYTES_MAX;

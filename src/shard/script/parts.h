@@ -74,8 +74,9 @@ struct script_job {
     uint16_t pass;
     bool is_repeated;
     bool is_joined;
-    bool is_reading; /* No command of the body can write. */
-    bool needs_task; /* A run has had to pause. */
+    bool is_reading;    /* No command of the body can write. */
+    bool was_too_early; /* A run has been refused for its TIME. */
+    bool needs_task;    /* A run has had to pause. */
 };
 
 /* Returns true if the state here may lack a write that was acknowledged before the job arrived. */
@@ -195,6 +196,7 @@ struct script_preview *script_queue_take_preview(struct shard *s, const struct r
  * has taken effect; otherwise it is what the client session table says about the request.
  */
 void script_queue_answer(struct shard *s, const struct request_id *id, const struct bytes *reply);
+void script_queue_renumber(struct shard *s, const struct request_id *id, uint64_t commit_number);
 void script_queue_run_again(struct shard *s, const struct request_id *id);
 
 #endif

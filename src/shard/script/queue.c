@@ -396,6 +396,14 @@ struct script_preview *script_queue_take_preview(struct shard *s, const struct r
     return preview;
 }
 
+void script_queue_renumber(struct shard *s, const struct request_id *id, uint64_t commit_number)
+{
+    struct script_job *job = find_logged(s, id);
+    if (job != NULL) {
+        txn_answer_renumber(job->reply.data, job->reply.size, commit_number);
+    }
+}
+
 void script_queue_answer(struct shard *s, const struct request_id *id, const struct bytes *reply)
 {
     struct script_queue *q = s->script_queue;

@@ -489,6 +489,25 @@ enum command_result script_run_next(struct run *r, const struct shard_command *c
 
 /* ---- the transaction ------------------------------------------------------------------------- */
 
+/* Only the log gives a run a place among those on its keys. A full disk must not end reads. */
+static bool may_be_ordered(const struct run *r)
+{
+    const struct shard *s = r->batch->shard;
+    return s->state.level >= LEVEL_COMMIT_ORDER && r->compare_count > 0 &&
+           (r->command_count > 0 || !shard_is_out_of_space(s));
+}
+
+void script_note_order(struct run *r, struct txn_answer *a)
+{
+    bool publishes = r->runner.has_published || (r->job->work.flags & TXN_PUBLISHES) != 0;
+    if ((publishes || r->runner.told.last_us != 0) &&
+        r->batch->shard->state.level >= LEVEL_COMMIT_ORDER) {
+        r->is_ordered = may_be_ordered(r);
+        a->told_us = r->runner.told.last_us;
+        a->commit_number = publishes && r->is_ordered ? UINT64_MAX : 0; /* Apply replaces it. */
+    }
+}
+
 static bool answer(struct run *r, enum txn_state state, uint32_t reply_count, size_t from)
 {
     const struct buf *replies = &r->batch->replies;
@@ -499,6 +518,9 @@ static bool answer(struct run *r, enum txn_state state, uint32_t reply_count, si
     };
     if (reply_count > 0) {
         a.replies = bytes_of(replies->data + from, replies->size - from);
+    }
+    if (state == TXN_STATE_COMMITTED) {
+        script_note_order(r, &a);
     }
     bool is_done = txn_answer_reply(&r->batch->view.base, &r->job->reply, &a);
     if (is_done) {
@@ -606,6 +628,20 @@ static void drop_reads(struct run *r)
     r->batch->compares.size = 0;
     r->compare_count = 0;
     r->needs_check = false;
+    r->is_ordered = false;
+}
+
+/* A run that has paused may have been passed by one with a later time. */
+static bool keeps_time_rising(struct run *r)
+{
+    struct txn_work work = {.told = r->runner.told, .compares = buf_bytes(&r->batch->compares)};
+    if (!r->is_ordered || work.told.last_us == 0 || shard_admit_told_time(r->batch->shard, &work)) {
+        return true;
+    }
+    /* The cache is not exact. A gateway can lock the databases of a run that it always refuses. */
+    bool has_failed = r->job->was_too_early && r->job->solo != NULL;
+    r->job->was_too_early = true;
+    return stop(r, has_failed ? STOP_GATEWAY : STOP_BUSY);
 }
 
 /*
@@ -614,7 +650,8 @@ static void drop_reads(struct run *r)
  */
 static bool must_log(const struct run *r)
 {
-    return r->command_count > 0 || r->needs_check || (r->job->is_repeated && !r->job->is_reading) ||
+    return r->command_count > 0 || r->needs_check || r->is_ordered ||
+           (r->job->is_repeated && !r->job->is_reading) ||
            (r->runner.end == SCRIPT_KILLED && !shard_is_out_of_space(r->batch->shard));
 }
 
@@ -649,6 +686,8 @@ static enum script_verdict log_outcome(const struct run *r)
         .watermark = job->watermark,
         .seed = r->seed,
         .work = {.time_ms = b->now_ms,
+                 .told = r->is_ordered ? r->runner.told : (struct told_time){0},
+                 .flags = r->answer.commit_number != 0 ? TXN_PUBLISHES : 0u,
                  .compare_count = r->compare_count,
                  .command_count = r->command_count,
                  .compares = buf_bytes(&b->compares),
@@ -675,7 +714,7 @@ static enum script_verdict run_and_judge(struct run *r, const struct txn_work *w
         shard_shuts_out(s, command_by_id(COMMAND_ID_SCRIPTRUN), job->pass, &job->reply)) {
         return must_log(r) ? log_outcome(r) : SCRIPT_IS_READ;
     }
-    bool has_reply = run_work(r, work);
+    bool has_reply = run_work(r, work) && keeps_time_rising(r);
     if (load != s->state.load.order.number || phase != s->state.load.order.phase) {
         return SCRIPT_MUST_WAIT; /* A load has begun or ended during a pause. */
     }
@@ -688,6 +727,7 @@ static enum script_verdict run_and_judge(struct run *r, const struct txn_work *w
     if (!has_reply) {
         reached("shard: a script is left to the gateway");
         drop_writes(r);
+        r->answer = (struct txn_answer){0};
         buf_clear(&job->reply, 0);
         exec_answer(&job->reply, &(struct txn_answer){.state = TXN_STATE_NONE});
     }
@@ -710,6 +750,8 @@ enum script_verdict script_run(struct script_batch *b,
         .needs_check = script_job_may_miss_writes(job),
     };
     r.runner.is_out_of_memory = admission_is_limited(b->shard, job->pass) ? is_out_of_memory : NULL;
+    r.runner.floor_us[0] = work->told.last_us;
+    r.runner.floor_us[1] = b->shard->state.order.told_us;
     job->awaited_bytes = 0;
     job->lookups = (struct command_lookups){0};
     begin_view(b);

@@ -21,6 +21,7 @@ struct run {
     uint64_t added_bytes; /* by its growing commands, under a limit */
     bool needs_check;     /* It has read something that only the log can confirm. */
     bool has_guessed;
+    bool is_ordered;   /* It must be logged for its TIME or its messages. */
     bool may_keep_all; /* The outcome of joined requests has room for the whole reply. */
     enum stop stop;
     struct txn_answer answer; /* is in the job's reply, unless that is a refusal */
@@ -33,6 +34,8 @@ bool script_use_declared_key(void *run, uint8_t database, struct bytes key, bool
 enum command_result script_run_next(struct run *r,
                                     const struct shard_command *c,
                                     uint32_t position);
+/* Adds the time and room for a commit number to the answer of a run that has committed. */
+void script_note_order(struct run *r, struct txn_answer *answer);
 /* Runs the first of some joined requests, and writes the job's reply. False is as above. */
 bool script_run_joined(struct run *r, const struct txn_work *work);
 

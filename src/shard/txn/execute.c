@@ -491,6 +491,7 @@ static enum status read_rows(struct shard *s, const struct command_call *call, s
     } else if (is_done) {
         struct txn_answer answer = {
             .state = TXN_STATE_COMMITTED,
+            .told_us = s->state.order.told_us,
             .versions = buf_bytes(&versions.out),
             .rows = bytes_of(rows.data, objects_bytes),
         };

@@ -235,4 +235,11 @@ struct txn_answer exec_outcome(const struct exec *e, const struct txn_work *work
 /* Writes the answer as one RESP bulk. */
 void exec_answer(struct buf *reply, const struct txn_answer *answer);
 
+/* ---- told_time.c ----------------------------------------------------------------------------- */
+
+/* Raises the group's highest time, as work is applied. */
+void shard_take_told_time(struct shard *s, const struct txn_work *work);
+/* Returns whether the leader may propose work that has called TIME, and notes that it does. */
+MUST_CHECK bool shard_admit_told_time(struct shard *s, const struct txn_work *work);
+
 #endif

@@ -332,13 +332,14 @@ bool lock_queue_expect(struct shard *s, struct proposal *p, const struct shard_c
 {
     struct lock_queue *h = s->lock_queue;
     uint32_t databases = shard_any_database(shard_databases(s, c));
-    if (must_yield(s, c, databases)) {
+    struct txn_work work = lock_queue_prepare_of(s, c->command);
+    if (must_yield(s, c, databases) ||
+        (work.told.last_us != 0 && !shard_admit_told_time(s, &work))) {
         return false;
     }
     if (p->prepare_count++ == 0) {
         buf_init(&p->lock_names, BUF_UNBOUNDED);
     }
-    struct txn_work work = lock_queue_prepare_of(s, c->command);
     size_t before = p->lock_names.size;
     if ((work.flags & TXN_IS_SEQUENCED) != 0) {
         p->sequenced_count++;

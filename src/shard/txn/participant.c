@@ -396,6 +396,15 @@ void participant_set_reply(struct participant *p, const struct txn_id *id, struc
     }
 }
 
+void participant_set_number(struct participant *p, const struct txn_id *id, uint64_t commit_number)
+{
+    struct txn_record record;
+    bool is_there = participant_find(p, id, &record);
+    ensure(is_there && record.state == TXN_STATE_COMMITTED && record.publishes);
+    record.commit_number = commit_number;
+    row_put(p, id, row_of(&record));
+}
+
 /*
  * A committed transaction's reply is kept, for a gateway that missed the vote, until the finished
  * watermark passes it. A large reply is dropped as for any command (DUP-8), because there may be
@@ -422,6 +431,8 @@ void participant_settle(struct participant *p, const struct txn_id *id, bool is_
         .state = is_commit ? TXN_STATE_COMMITTED : TXN_STATE_ABORTED,
         .content_hash = prepared.content_hash,
         .time_ms = prepared.time_ms,
+        .publishes = is_commit && prepared.publishes,
+        .commit_number = is_commit ? prepared.commit_number : 0,
         .reply = is_commit ? kept_reply(prepared.reply) : (struct bytes){0},
     };
     row_put(p, id, row_of(&record));

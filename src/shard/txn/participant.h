@@ -69,6 +69,8 @@ enum participant_outcome participant_judge(const struct participant *p,
 void participant_settle(struct participant *p, const struct txn_id *id, bool is_commit);
 /* Replaces the reply of a committed transaction. It is dropped once its coordinator has it. */
 void participant_set_reply(struct participant *p, const struct txn_id *id, struct bytes reply);
+/* Notes the number that the commit of a transaction that publishes has taken. */
+void participant_set_number(struct participant *p, const struct txn_id *id, uint64_t commit_number);
 
 /* ---- sequenced transactions ------------------------------------------------------------------ */
 

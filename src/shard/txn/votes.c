@@ -43,6 +43,8 @@ void vote_answer_recorded(struct shard *s, const struct txn_id *id, struct buf *
         } else {
             answer.replies = record.reply;
             answer.reply_count = count_replies(record.reply);
+            answer.commit_number = record.commit_number;
+            answer.told_us = record.piece > 0 ? s->state.order.told_us : 0;
         }
     }
     exec_answer(reply, &answer);
@@ -145,6 +147,9 @@ static enum status run_exec(struct shard *s,
         refuse_size(reply);
     } else if (status == STATUS_OK) {
         struct txn_answer answer = exec_outcome(&e, work);
+        if (answer.state == TXN_STATE_COMMITTED && (work->flags & TXN_PUBLISHES) != 0) {
+            answer.commit_number = ++s->state.order.count;
+        }
         exec_answer(reply, &answer);
     }
     exec_deinit(&e);
@@ -284,6 +289,8 @@ static enum status record_yes(struct shard *s,
     if (record.piece > 0) {
         record.time_ms = s->state.time_ms; /* for TXNREAD */
     }
+    record.publishes = (v->work->flags & TXN_PUBLISHES) != 0;
+    record.commit_number = record.publishes ? s->state.order.count : 0;
     record.participant_count = v->work->participant_count;
     record.participants = v->work->participants;
     record.lock_count = v->lock_count;
@@ -301,6 +308,8 @@ static enum status record_yes(struct shard *s,
     participant_vote_row(s->state.participant, &v->work->id, row);
     exec_answer(v->reply,
                 &(struct txn_answer){.state = TXN_STATE_YES,
+                                     .told_us = record.piece > 0 ? s->state.order.told_us : 0,
+                                     .commit_number = record.commit_number,
                                      .reply_count = e->reply_count,
                                      .replies = record.reply});
     s->turn->apply_work += (uint64_t)record.lock_count * WORK_PAGE;
@@ -445,6 +454,7 @@ static enum status vote(struct shard *s,
     if (!take_time(s, work->time_ms, reply)) {
         return STATUS_OK;
     }
+    shard_take_told_time(s, work);
     if (participant_is_closed(s->state.participant, &work->id)) {
         reached("shard: PREPARE of a dead coordinator");
         (void)participant_check_or_abort(s->state.participant, &work->id); /* TXN-12 */
@@ -563,10 +573,21 @@ void vote_settle(struct shard *s, const struct txn_id *id, bool is_commit)
     lock_queue_wake(s);
 }
 
+static uint64_t commit_number_of(const struct shard *s, const struct txn_id *id)
+{
+    struct txn_record record;
+    bool is_there = s->state.order.count > 0 && participant_find(s->state.participant, id, &record);
+    return is_there ? record.commit_number : 0;
+}
+
 static void settle_with_pages(struct shard *s, const struct txn_id *head, bool is_commit)
 {
     struct bytes pages;
+    struct txn_record record;
     vote_settle(s, head, is_commit);
+    if (participant_find(s->state.participant, head, &record) && record.publishes) {
+        participant_set_number(s->state.participant, head, ++s->state.order.count);
+    }
     for (struct txn_id id = *head; next_pages(s, head, &id, &pages);) {
         reached("shard: pages in pieces share the step of their head");
         shard_staging_end(s, &id, is_commit);
@@ -664,7 +685,9 @@ static enum status apply_outcome(struct shard *s,
         enum txn_state state = outcome == PARTICIPANT_VIOLATED
                                    ? TXN_STATE_FINISHED
                                    : participant_state(s->state.participant, id);
-        answer_state(has_more ? TXN_STATE_YES : state, reply);
+        exec_answer(reply,
+                    &(struct txn_answer){.state = has_more ? TXN_STATE_YES : state,
+                                         .commit_number = commit_number_of(s, id)});
     }
     return status;
 }

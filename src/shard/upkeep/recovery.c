@@ -99,6 +99,10 @@ enum status shard_recovery_apply(struct shard *s, const struct command_call *cal
     (void)decode(call->args[1], &order);
     raise_counter(s, order.token_floor);
     shard_align_lane(s);
+    if (s->state.level >= LEVEL_COMMIT_ORDER && s->options.group != 0) {
+        /* Nodes would drop messages with the numbers of lost commits. Now they find a gap. */
+        s->state.order.count = MAX(s->state.order.count, s->state.operations) + OPERATIONS_SKIPPED;
+    }
     if (s->options.group != 0 &&
         order.lock_delay_ms > loading_lock_delay_ms(load, s->progress.stamp_ms)) {
         load->locks_from_ms = s->progress.stamp_ms + order.lock_delay_ms;

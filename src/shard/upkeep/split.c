@@ -195,6 +195,9 @@ static void divide(struct birth *b, const struct split_order *order)
     shard_align_lane(b->parent);
     child->operations = parent->operations;
     child->lane = parent->lane;
+    child->order.told_us = parent->order.told_us;
+    child->order.parent_count = parent->order.count;
+    child->order.count = parent->order.count > 0 ? 1 : 0; /* That number stands for the split. */
     child->range = (struct slot_range){order->border, parent->range.end};
     parent->range.end = order->border;
     parent->range_version++;

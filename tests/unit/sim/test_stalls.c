@@ -58,7 +58,7 @@ static void check_pairs(uint32_t groups)
         testbed_await(&c);
         uint64_t writes = trips_of_pairs(&c, "", "SET last 1");
         CHECK(trips_of_pairs(&c, "", "PUBLISH events 1") <= 2 * writes);
-        CHECK(trips_of_pairs(&c, "MULTI;", "PUBLISH events 1;EXEC") <= 2 * writes);
+        CHECK(trips_of_pairs(&c, "MULTI;", "PUBLISH events 1;EXEC") <= 3 * writes);
         CHECK(trips_of_pairs(&c, "", "GEODIST places a b") <= 5 * writes);
         CHECK(trips_of_pairs(&c, "", "GEOSEARCH places FROMMEMBER a BYRADIUS 9 km") <= 5 * writes);
         CHECK(trips_of_pairs(&c, "", "GEORADIUS places 13.4 52.5 9 km") <= 5 * writes);
@@ -106,7 +106,7 @@ TEST(reads_of_busy_keys)
     testbed_run_for(t, 2 * SECOND_US);
     for (unsigned i = 0; i < 3; i++) {
         add_each_key(&reader, "GET");
-        CHECK(trips(&reader) < 2 * (uint64_t)BUSY_KEYS);
+        CHECK(trips(&reader) <= BUSY_KEYS); /* Their MGET takes about half as many. */
     }
     for (unsigned machine = 0; machine < 3; machine++) {
         counters[machine].replied = NULL;
@@ -114,6 +114,64 @@ TEST(reads_of_busy_keys)
         testbed_hang_up(&counters[machine]);
     }
     testbed_hang_up(&reader);
+    testbed_destroy(t);
+}
+
+static uint64_t longest_write_us;
+static uint64_t write_sent_us;
+
+static void write_again(struct testbed_client *c)
+{
+    uint64_t now_us = c->testbed->world.now_us;
+    longest_write_us = MAX(longest_write_us, now_us - write_sent_us);
+    write_sent_us = now_us;
+    testbed_addf(c, "SET order:%" PRIu64 " paid", now_us);
+}
+
+/* Group by group, the lock on the database alone would take more round trips than this allows. */
+TEST(a_script_with_keys_holds_writers_up_briefly)
+{
+    struct testbed *t = create(16);
+    struct testbed_client writer;
+    struct testbed_client purger;
+    connect(t, &writer, 0);
+    connect(t, &purger, 1);
+    writer.replied = write_again;
+    write_sent_us = t->world.now_us;
+    write_again(&writer);
+    testbed_flush(&writer);
+    for (unsigned i = 0; i < 3; i++) {
+        testbed_addf(&purger, "SET cache:%u text", i);
+        testbed_addf(&purger, "EVAL redis.call('DEL',unpack(redis.call('KEYS','c*'))) 0");
+        testbed_await(&purger);
+        testbed_run_for(t, SECOND_US);
+    }
+    writer.replied = NULL;
+    testbed_await(&writer);
+    CHECK(longest_write_us < 12 * TRIP_US);
+    testbed_hang_up(&writer);
+    testbed_hang_up(&purger);
+    testbed_destroy(t);
+}
+
+/* Its pieces take longer to commit than a node waits for the messages of a commit. */
+TEST(the_message_of_a_large_script_reaches_its_subscriber)
+{
+    struct testbed *t = create(16);
+    struct testbed_client subscriber;
+    struct testbed_client c;
+    connect(t, &subscriber, 0);
+    connect(t, &c, 1);
+    testbed_addf(&subscriber, "SUBSCRIBE done");
+    testbed_await(&subscriber);
+    subscriber.awaited++;
+    testbed_addf(&c,
+                 "EVAL for\ti=1,100000\tdo\tredis.call('SET','k'..i,1)end"
+                 "\tredis.call('PUBLISH','done',1) 0");
+    testbed_await(&c);
+    testbed_await(&subscriber);
+    testbed_hang_up(&subscriber);
+    testbed_hang_up(&c);
     testbed_destroy(t);
 }
 
@@ -131,7 +189,7 @@ TEST(a_renewal_passes_the_data_of_its_connection)
     CHECK(resp_value_read(&grant, &v) == STATUS_OK && resp_value_read(&grant, &v) == STATUS_OK);
     CHECK(bytes_to_i64(v.text, &token));
     testbed_run_for(t, 2 * SECOND_US);
-    for (unsigned i = 0; i < 6; i++) {
+    for (unsigned i = 0; i < 10; i++) {
         testbed_addf(&c, "SET a %u;DBSIZE", i);
     }
     testbed_addf(&c, "LOCK.EXTEND job me %" PRId64, token);

@@ -425,8 +425,10 @@ static void carry(struct combination *c, bool is_contended)
 {
     struct combiner *k = c->combiner;
     uint32_t count = c->size.commands;
+    bool publishes = false;
     buf_clear(&k->flat, SIZE_MAX);
     list_each(link, &c->members) {
+        publishes = publishes || member_publishes(member_of(link));
         member_append_commands(member_of(link), &k->flat);
     }
     struct txn_command *commands = plan_decode(buf_bytes(&k->flat), count);
@@ -437,6 +439,7 @@ static void carry(struct combination *c, bool is_contended)
     c->request = (struct txn_request){
         .commands = commands,
         .command_count = count,
+        .publishes = publishes,
         .resp = 2,
         .pipeline = &c->pipeline,
         .replies = &c->replies,

@@ -148,6 +148,20 @@ static void answer_first(struct txn_manager *m, struct member *member, struct tx
     }
 }
 
+static void answer_in_order(const struct join *j, struct txn_answer answer)
+{
+    uint64_t number = answer.commit_number;
+    txn_hear_time(j->m, &answer);
+    if (number != 0) {
+        struct commit_place place = {j->member->round.group, number - 1, number};
+        pubsub_commit_begin(j->m->options.scripts->pubsub, &place, 1);
+    }
+    answer_first(j->m, j->member, answer);
+    if (number != 0) {
+        pubsub_commit_end(j->m->options.scripts->pubsub);
+    }
+}
+
 /* No request waits for a second timeout. */
 static void refuse_all(struct txn_manager *m, struct member *member, struct bytes error)
 {
@@ -173,7 +187,7 @@ static void on_answered(struct call *c)
     struct txn_answer answer;
     j->member->pipeline->proxy = NULL;
     if (txn_answer_of(c, &answer) && are_whole_requests(j->member, answer.reply_count)) {
-        answer_first(j->m, j->member, answer);
+        answer_in_order(j, answer);
     } else if (!call_is_refused(c)) {
         reached("txn: the outcome of joined requests is unknown");
         member_give_up(j->m, j->member, bytes_of_text(unknown));
@@ -208,6 +222,8 @@ static void append_request(const struct join *j, struct buf *out)
 {
     uint8_t ends[ROUND_JOINED_MAX] = {0};
     struct script_request r = {.is_joined = true, .work.time_ms = txn_script_time_ms(j->m)};
+    r.work.told = txn_time_floor(j->m);
+    r.work.flags = member_publishes(j->member) ? TXN_PUBLISHES : 0u;
     list_each(link, &j->member->requests) {
         r.work.command_count += commands_in(link);
         ensure(r.work.command_count > 0 && r.work.command_count <= ROUND_JOINED_MAX);

@@ -136,6 +136,17 @@ void member_append_commands(const struct member *member, struct buf *out)
     }
 }
 
+bool member_publishes(const struct member *member)
+{
+    list_each(link, &member->requests) {
+        const struct txn *t = txn_of_request(router_request_of(link));
+        if (t != NULL && t->publishes) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static size_t reply_count(const struct txn *t)
 {
     return t != NULL ? t->plan.command_count : 1;

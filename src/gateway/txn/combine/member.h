@@ -39,6 +39,7 @@ bool member_examine(const struct txn_manager *m,
 struct member *member_take(struct router_pipeline *pipeline, const struct round *round);
 /* Appends the member's commands, as entry_append encodes them. */
 void member_append_commands(const struct member *member, struct buf *out);
+bool member_publishes(const struct member *member);
 /* Returns the transaction that has the command with this index, or NULL for a plain command. */
 struct txn *member_txn_at(const struct member *member, uint32_t command);
 

@@ -10,6 +10,9 @@
 #define RENEWAL_MS (TXN_RECOVERY_HEARD_MS / 4u)
 /* An attempt with this many pauses takes about as long as a reservation lasts. */
 #define LONG_STEPS 32u
+/* Groups that are asked for their locks at once have this long to grant them. */
+#define LOCKS_MS 200u
+#define LOCKS_TRIPS 8u
 #define CLIENT_DATABASES ((1u << LIMIT_DATABASES) - 1)
 
 void txn_large_give_up(struct txn *t)
@@ -19,6 +22,7 @@ void txn_large_give_up(struct txn *t)
         return;
     }
     txn_due_clear(&t->large->renewal_due);
+    txn_due_clear(&t->large->locks_due);
     if (attempt != NULL) {
         t->attempt = NULL;
         bool has_no_effect = txn_attempt_leave(attempt);
@@ -92,6 +96,7 @@ static bool count_keys(struct txn *t, uint32_t place, uint32_t databases)
     struct txn_answer answer = {0};
     struct resp_value count;
     bool is_good = txn_answer_of(&txn_run_group(t, place)->call, &answer);
+    txn_hear_time(t->m, &answer);
     for (unsigned i = 0; i < LIMIT_DATABASES && is_good; i++) {
         if ((databases & 1u << i) != 0) {
             is_good = resp_value_read(&answer.replies, &count) == STATUS_OK &&
@@ -102,9 +107,41 @@ static bool count_keys(struct txn *t, uint32_t place, uint32_t databases)
     return is_good || txn_run_stop(t, RUN_CONFLICT);
 }
 
+/* Some transaction may hold a key in one group and wait in another, which this one has locked. */
+static void on_locks_overdue(struct txn_due *due)
+{
+    struct txn_large *l = container_of(due, struct txn_large, locks_due);
+    reached("txn: the locks on a database are not granted at once");
+    l->locks_in_turn = true;
+    (void)txn_run_stop(l->t, RUN_CONFLICT);
+    txn_large_give_up(l->t);
+}
+
+/* Locks the databases in the groups at these places. */
+static bool lock_in(struct txn *t, struct plan_group *share, uint32_t first, uint32_t end)
+{
+    bool goes_on = true;
+    reached("txn: a transaction locks its databases");
+    for (uint32_t i = first; i < end && goes_on; i++) {
+        share->group = i + 1;
+        goes_on = txn_large_send_piece(t, share, TXN_WAITS_FOR_LOCKS);
+    }
+    if (end - first > 1) {
+        uint64_t patience_ms = env_patience_ms(t->m->env, LOCKS_MS, LOCKS_TRIPS);
+        txn_due_set(t->m, &t->large->locks_due, on_locks_overdue, patience_ms);
+    }
+    goes_on = txn_run_wait(t) && goes_on;
+    txn_due_clear(&t->large->locks_due);
+    for (uint32_t i = first; i < end && goes_on; i++) {
+        goes_on = count_keys(t, i, t->fetched.databases);
+    }
+    return goes_on;
+}
+
 /*
- * A piece that counts the keys of databases also locks them. The groups are in the order of
- * pessimistic PREPAREs, so nobody waits in a circle (TXN-16).
+ * A piece that counts the keys of databases also locks them. Such transactions line up in the first
+ * group, and then ask all others at once. If that fails, they keep to the order of pessimistic
+ * PREPAREs, in which nobody waits in a circle (PIECE-6).
  */
 static bool lock_databases(struct txn *t)
 {
@@ -120,11 +157,10 @@ static bool lock_databases(struct txn *t)
     }
     memset(f->view.counts, 0, sizeof f->view.counts);
     bool goes_on = true;
-    for (uint32_t i = 0; i < t->plan.group_count && goes_on && f->databases != 0; i++) {
-        reached("txn: a transaction locks its databases");
-        share.group = i + 1;
-        goes_on = txn_large_send_piece(t, &share, TXN_WAITS_FOR_LOCKS) && txn_run_wait(t) &&
-                  count_keys(t, i, f->databases);
+    for (uint32_t first = 0; first < t->plan.group_count && goes_on && f->databases != 0;) {
+        uint32_t end = first == 0 || t->large->locks_in_turn ? first + 1 : t->plan.group_count;
+        goes_on = lock_in(t, &share, first, end);
+        first = end;
     }
     plan_group_deinit(&share);
     t->large->locked = f->databases;
@@ -163,6 +199,7 @@ void txn_large_destroy(struct txn *t)
         call_deinit(&l->groups[i].renewal);
     }
     txn_due_clear(&l->renewal_due);
+    txn_due_clear(&l->locks_due);
     buf_deinit(&l->filter);
     omap_deinit(&l->chunks);
     mem_free(l);

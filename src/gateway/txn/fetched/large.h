@@ -16,9 +16,11 @@ struct large_group {
 
 struct txn_large {
     struct txn *t;
-    uint32_t locked; /* bit mask of the databases that all groups have locked */
-    bool has_pieces; /* Some piece with keys has been sent. */
+    uint32_t locked;    /* bit mask of the databases that all groups have locked */
+    bool has_pieces;    /* Some piece with keys has been sent. */
+    bool locks_in_turn; /* Asking all groups for their locks at once has taken too long. */
     struct txn_due renewal_due;
+    struct txn_due locks_due;
     /* listing.c keeps these. */
     struct omap chunks;
     struct buf filter;      /* of the last listing */

@@ -21,6 +21,8 @@
 #define RANDOM_AMONG 32u
 /* After so many passes over a database, the groups' scans count as a script's own time. */
 #define FREE_PASSES 8u
+/* One round asks at most so many groups for a chunk. */
+#define GROUPS_AT_ONCE 64u
 
 struct listed {
     uint64_t place;
@@ -146,29 +148,26 @@ static struct blob *read_chunk(struct bytes reply, uint64_t from)
     return chunk;
 }
 
-/* Returns false if the attempt has stopped. */
-static bool fetch_chunk(struct txn *t,
-                        const struct command_call *call,
-                        const struct scan_options *o,
-                        uint64_t from)
+static void ask_for_chunk(struct txn *t,
+                          uint8_t database,
+                          const struct scan_options *o,
+                          uint64_t from)
 {
-    uint32_t place = txn_run_place(t, place_slot(from));
-    struct txn_answer answer;
     struct buf cursor = buf_empty(KIB);
     struct buf scan = buf_empty(BUF_UNBOUNDED);
-    if (t->run->stop != RUN_GOES_ON) {
-        return false;
-    }
     buf_printf(&cursor, "%llu", (unsigned long long)from);
-    append_scan(&scan, call->database, o, buf_bytes(&cursor));
-    txn_fetch_look(t, place, true, buf_bytes(&scan));
+    append_scan(&scan, database, o, buf_bytes(&cursor));
+    txn_fetch_look(t, txn_run_place(t, place_slot(from)), true, buf_bytes(&scan));
     buf_deinit(&scan);
     buf_deinit(&cursor);
-    uint64_t granted_us = t->fetched.runner.granted_us;
-    if (!txn_run_wait(t) || !txn_answer_of(&txn_run_group(t, place)->call, &answer)) {
-        return txn_run_stop(t, RUN_CONFLICT);
-    }
-    struct blob *chunk = read_chunk(answer.replies, from);
+}
+
+/* Returns false if the attempt has stopped. */
+static bool take_chunk(struct txn *t, uint64_t from)
+{
+    struct txn_answer answer;
+    const struct call *c = &txn_run_group(t, txn_run_place(t, place_slot(from)))->call;
+    struct blob *chunk = txn_answer_of(c, &answer) ? read_chunk(answer.replies, from) : NULL;
     if (chunk == NULL) {
         return txn_run_stop(t, RUN_CONFLICT);
     }
@@ -179,12 +178,53 @@ static bool fetch_chunk(struct txn *t,
     blob_unref(first);
     omap_put(&t->large->chunks, chunk_name(t, header.end - 1), chunk);
     t->large->scanned_slots += (header.end >> SCAN_CURSOR_SLOT_SHIFT) - place_slot(from);
-    if (t->large->scanned_slots <= (uint64_t)FREE_PASSES * SLOT_COUNT) {
-        txn_fetch_grant(t, header.count);
-    } else {
+    txn_fetch_grant(t, header.count);
+    return txn_fetch_fits(t);
+}
+
+/* Returns the first place that no chunk covers in a later group, or PLACE_END. */
+static uint64_t next_uncovered(struct txn *t, uint64_t place)
+{
+    uint32_t group = txn_run_place(t, place_slot(place));
+    uint32_t slot = place_slot(place);
+    while (slot < SLOT_COUNT && txn_run_place(t, (uint16_t)slot) == group) {
+        slot++;
+    }
+    place = (uint64_t)slot << SCAN_CURSOR_SLOT_SHIFT;
+    for (struct bytes chunk; place < PLACE_END && find_chunk(t, place, &chunk);) {
+        place = header_of(chunk).end;
+    }
+    return place;
+}
+
+/*
+ * The databases stay locked meanwhile, so later groups are asked in the same round, up to
+ * `groups_max` in all. Returns false if the attempt has stopped.
+ */
+static bool fetch_chunks(struct txn *t,
+                         const struct command_call *call,
+                         const struct scan_options *o,
+                         size_t groups_max)
+{
+    uint64_t places[GROUPS_AT_ONCE];
+    size_t count = 0;
+    if (t->run->stop != RUN_GOES_ON) {
+        return false;
+    }
+    for (uint64_t at = o->cursor; at < PLACE_END && count < groups_max;
+         at = next_uncovered(t, at)) {
+        places[count++] = at;
+        ask_for_chunk(t, call->database, o, at);
+    }
+    uint64_t granted_us = t->fetched.runner.granted_us;
+    bool goes_on = txn_run_wait(t);
+    for (size_t i = 0; i < count && goes_on; i++) {
+        goes_on = take_chunk(t, places[i]);
+    }
+    if (t->large->scanned_slots > (uint64_t)FREE_PASSES * SLOT_COUNT) {
         t->fetched.runner.granted_us = granted_us;
     }
-    return txn_fetch_fits(t);
+    return goes_on;
 }
 
 bool txn_listing_each_from(struct txn *t,
@@ -207,9 +247,18 @@ bool txn_listing_each_from(struct txn *t,
         return false;
     }
     /* The batches are aligned, so a script that goes backwards fetches each of them once, too. */
-    size_t first = i - i % t->run->batch_keys;
-    for (i = first; i < count && i < first + t->run->batch_keys; i++) {
-        fn(t, database, key_at(chunk, i));
+    i -= i % t->run->batch_keys;
+    /* A batch goes on in the next chunks, or a few keys in each group would take a round each. */
+    for (size_t left = t->run->batch_keys, chunks = 0; left > 0 && chunks < GROUPS_AT_ONCE;
+         chunks++) {
+        for (; i < header_of(chunk).count && left > 0; i++, left--) {
+            fn(t, database, key_at(chunk, i));
+        }
+        uint64_t end = header_of(chunk).end;
+        if (end == PLACE_END || !find_chunk(t, end, &chunk)) {
+            break;
+        }
+        i = index_of(chunk, end);
     }
     return true;
 }
@@ -294,7 +343,8 @@ static bool collect(struct listing *l)
     while (!is_flushed && l->options.cursor < PLACE_END && !l->is_stopped) {
         struct bytes chunk;
         if (!find_chunk(t, l->options.cursor, &chunk)) {
-            l->is_stopped = !fetch_chunk(t, l->call, &l->options, l->options.cursor);
+            bool is_random = l->call->arg_count == 1;
+            l->is_stopped = !fetch_chunks(t, l->call, &l->options, is_random ? 1 : GROUPS_AT_ONCE);
         } else if (add_chunk(l, chunk)) {
             return true;
         }

@@ -42,6 +42,7 @@
 
 bool txn_gateway_record(struct txn *t, struct bytes keys, struct txn_answer *answer)
 {
+    txn_hear_time(t->m, answer);
     if (t->run != NULL && !t->plan.is_large && !txn_used_note_versions(t, keys, answer->versions)) {
         return false;
     }
@@ -231,8 +232,9 @@ static bool run_commands(struct txn *t, struct write_set *write_set)
 bool txn_gateway_keep(struct txn *t, struct plan_group *share, const struct effect *e)
 {
     if (share->body.size == 0) {
-        txn_leave_room(&share->body,
-                       txn_work_head_bytes(t->plan.group_count, share->compares.size));
+        txn_leave_room(
+            &share->body,
+            txn_work_head_bytes(t->plan.group_count, share->compares.size, txn_told_time(t)));
     }
     t->fetched.has_effects = true;
     return effect_write(&t->fetched.view.base, &share->body, e);
@@ -406,7 +408,7 @@ void txn_gateway_run_once(struct txn *t)
         .is_out_of_memory = is_out_of_memory,
         .time_limit_ms = t->plan.has_script ? txn_choose_script_time(t) : 0,
         .granted_us = t->run != NULL ? t->run->granted_us : 0,
-        .first_time_ms = f->runner.first_time_ms,
+        .told.first_us = f->runner.told.first_us,
     };
     write_set_init(&write_set, &f->view.base);
     f->view.keeps_expired = t->pass != 0;
@@ -512,7 +514,7 @@ static void conclude(struct txn *t)
         reached("txn: a run at the gateway waits for pages to move");
         txn_again(t);
     } else if (f->has_effects || t->plan.is_large || f->reserved > 0 || t->plan.watches_absent ||
-               view_recorded_has_expired(&f->view)) {
+               view_recorded_has_expired(&f->view) || txn_needs_order(t)) {
         /* A vote also ends reservations, and makes the groups log an expiry before the client sees
          * it (ORD-5). */
         if (window_acquire(t, f->added_bytes, resume_vote)) {

@@ -24,7 +24,7 @@ void txn_run_begin(struct txn *t)
     }
     t->run->stop = RUN_GOES_ON;
     /* Whoever has changed a key since the last attempt may have stored a later time in it. */
-    t->fetched.runner.first_time_ms = 0;
+    t->fetched.runner.told = (struct told_time){0};
 }
 
 void txn_run_destroy(struct txn *t)

@@ -80,7 +80,7 @@ bool txn_answer_abort(struct txn *t,
         return true;
     }
     if (refused != NULL && !txn_grow_after(t, &refused->call) &&
-        !tells_scripts(t, &refused->call)) {
+        !tells_scripts(t, &refused->call) && !txn_drops_order(t, &refused->call)) {
         buf_append_bytes(t->request->replies, buf_bytes(&refused->call.reply));
         *out_outcome = TXN_NOT_EXECUTED;
         return true;

@@ -114,6 +114,7 @@ void txn_send_prepare(struct call *c,
     bool is_effects = (work.flags & TXN_IS_EFFECTS) != 0;
     work.flags |=
         is_effects && txn_has_level(attempt->m, LEVEL_EVICTION) ? attempt->txn->fetched.growth : 0;
+    work.told = is_effects ? txn_told_time(attempt->txn) : (struct told_time){0};
     work.participant_count = attempt->part_count;
     work.participants = buf_bytes(&attempt->participants);
     if (attempt->hold_ms > 0) {
@@ -429,12 +430,14 @@ static void commit_soon(struct txn_attempt *attempt)
 
 /*
  * The client's next command would wait for pieces anyway, and might time out. Above maxmemory it
- * would get OOM, because what a transaction deletes counts until it is applied.
+ * would get OOM, because what a transaction deletes counts until it is applied. Messages need the
+ * numbers that the COMMITs bring.
  */
 static bool awaits_commits(const struct txn *t)
 {
     const struct census *census = t->m->options.census;
-    return txn_large_has_pieces(t) || (census != NULL && census_is_exhausted(census));
+    return t->places != NULL || txn_large_has_pieces(t) ||
+           (census != NULL && census_is_exhausted(census));
 }
 
 /* A cut is answered once its locks are gone. Only a split makes it try again by itself. */
@@ -460,6 +463,9 @@ static void decided(struct txn_attempt *attempt)
         if (txn_run_is_stopped(t)) {
             is_answered = false; /* The vote has only ended reservations (SCRIPT-9). */
         } else if (attempt->decision == TXN_COMMITS) {
+            if ((attempt->flags & TXN_PUBLISHES) != 0) {
+                txn_place_by_votes(t, attempt);
+            }
             outcome = txn_answer_commit(t, attempt);
         } else {
             is_answered = txn_answer_abort(t, attempt, &outcome);
@@ -538,6 +544,28 @@ static void hand_over_if_held(struct txn_attempt *attempt)
     }
 }
 
+/*
+ * Each group has numbered the commit with its first COMMIT, and all later messages wait for this
+ * one's (PUBSUB-13). So they must not wait for its pieces, whose locks keep readers away meanwhile.
+ */
+static void answer_if_numbered(struct txn_attempt *attempt)
+{
+    struct txn *t = attempt->txn;
+    bool is_numbered = t != NULL && t->places != NULL;
+    bool has_pieces = false;
+    for (uint32_t i = 0; is_numbered && i < attempt->part_count; i++) {
+        const struct txn_part *part = &attempt->parts[i];
+        is_numbered = part->phase == PART_DONE || t->places[i].number != 0;
+        has_pieces = has_pieces || part->phase != PART_DONE;
+    }
+    if (is_numbered && has_pieces) {
+        reached("txn: messages do not wait for the pieces of their commit");
+        attempt->txn = NULL;
+        t->attempt = NULL;
+        txn_finish(t, t->outcome);
+    }
+}
+
 /* Advances the attempt as far as possible. May free it. */
 static void attempt_step(struct txn_attempt *attempt)
 {
@@ -570,6 +598,7 @@ static void attempt_step(struct txn_attempt *attempt)
         executed(attempt);
     } else {
         tell_parts(attempt);
+        answer_if_numbered(attempt);
     }
     if (txn_parts_in(attempt, PART_DONE) == attempt->part_count) {
         end(attempt);
@@ -656,6 +685,11 @@ static void on_part(struct call *c)
     }
     if (has_answer && part->watermark > 0) {
         txn_watermark_told(part->attempt->m, part->group, part->watermark);
+    }
+    const struct txn *t = part->attempt->txn;
+    if (has_answer && part->phase == PART_COMMIT && t != NULL && t->places != NULL &&
+        answer.commit_number != 0) {
+        t->places[part - part->attempt->parts].number = answer.commit_number;
     }
     if (part->phase == PART_COMMIT || part->phase == PART_ABORT || part->phase == PART_EXECUTE) {
         settled(part, has_answer ? answer.state : TXN_STATE_NONE);

@@ -34,7 +34,8 @@ bool txn_may_sequence(const struct txn *t)
 {
     return t->attempts <= SEQUENCED_ATTEMPTS_MAX &&
            (t->plan.way == TXN_WAY_VOTE || t->plan.way == TXN_WAY_READ) && !t->is_strict &&
-           !t->lacks_sequencer && txn_has_level(t->m, LEVEL_PIPELINES) && cannot_fail(&t->plan);
+           !t->publishes && !t->lacks_sequencer && txn_has_level(t->m, LEVEL_PIPELINES) &&
+           cannot_fail(&t->plan);
 }
 
 bool txn_has_sequencer(struct txn_manager *m)

@@ -9,6 +9,7 @@
 #include <stdint.h>
 
 #include "base/limits.h"
+#include "node/report/server_figures.h"
 
 /* Supervisor and nodes look at the board this often. */
 #define BOARD_TICK_MS 100u
@@ -43,6 +44,7 @@ struct board_row {
 
 struct board {
     struct board_row rows[LIMIT_SIBLINGS];
+    struct posted_figures figures[LIMIT_SIBLINGS];
     struct posting *postings;   /* the metrics of each sibling; NULL without --http */
     _Atomic uint64_t scrapes;   /* the latest ticket for those */
     _Atomic bool wants_stop;    /* A client has sent SHUTDOWN. */

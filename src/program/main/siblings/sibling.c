@@ -67,6 +67,7 @@ void sibling_init(struct sibling *s,
     *s = (struct sibling){
         .sharing = {.requests = requests, .index = index, .is_shared = is_shared},
         .front = {.tell = tell_clients, .count = count_clients},
+        .figures = {.all = board->figures, .count = c->siblings, .own = index},
         .board = board,
         .row = &board->rows[index],
         .configuration = c,

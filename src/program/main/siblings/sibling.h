@@ -12,6 +12,7 @@
 struct sibling {
     struct uv_sharing sharing; /* must be first */
     struct front_siblings front;
+    struct sibling_figures figures;
     struct board *board;
     /* private */
     struct board_row *row;

@@ -104,6 +104,15 @@ size_t txn_portion(const struct txn_manager *m, size_t command_count)
     return command_count;
 }
 
+const struct bytes *txn_time_args(struct txn_manager *m)
+{
+    static const struct bytes args[] = {{(const uint8_t *)"EVAL_RO", 7},
+                                        {(const uint8_t *)"", 0},
+                                        {(const uint8_t *)"0", 1}};
+    (void)m;
+    return args;
+}
+
 bool txn_needs(const struct router *router,
                const struct command *command,
                const struct bytes *args,

@@ -204,7 +204,7 @@ TEST(histograms_of_commands)
         settle(&s);
     }
     /* Refused ones do not count. */
-    say(&a, "CLIENT ID\r\nNOSUCH\r\nGET\r\nSYNC\r\nREADONLY\r\n");
+    say(&a, "CLIENT ID\r\nNOSUCH\r\nGET\r\nFAILOVER\r\nREADONLY\r\n");
     (void)heard(&a);
     CHECK_SAYS(&a,
                "LATENCY HISTOGRAM get set nosuch client|nosuch\r\n",

@@ -21,10 +21,10 @@ static int64_t true_ms(void)
     return EPOCH_MS + (int64_t)(env_now_us(&env.base) / 1000);
 }
 
-static uint64_t wall_ms(struct env *port)
+static uint64_t wall_us(struct env *port)
 {
     (void)port;
-    return (uint64_t)(true_ms() + own_error_ms);
+    return (uint64_t)(true_ms() + own_error_ms) * 1000;
 }
 
 static enum clock_peer peer_of(void *owner, uint32_t number)
@@ -53,7 +53,7 @@ static void begin(uint32_t members, uint32_t up, int64_t error_ms)
     static struct env_ops ops;
     fake_env_init(&env);
     ops = *env.base.ops;
-    ops.wall_ms = wall_ms;
+    ops.wall_us = wall_us;
     env.base.ops = &ops;
     own_error_ms = error_ms;
     for (uint32_t n = 1; n <= LIMIT_NODES; n++) {
