@@ -12,6 +12,7 @@ adapter_uv_sources = files(
     'uv_lookup.c',
     'uv_net.c',
     'uv_shared.c',
+  'uv_unix.c',
     'uv_work.c',
     'uv_yield.c',
 )

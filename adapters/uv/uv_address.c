@@ -12,7 +12,9 @@ void uv_address_format(const struct sockaddr_storage *peer, char *out_text, size
 {
     char host[INET6_ADDRSTRLEN] = "?";
     int port = 0;
-    if (peer->ss_family == AF_INET6) {
+    if (peer->ss_family == AF_UNIX) {
+        (void)snprintf(out_text, size, "%s:0", uv_unix_path(peer));
+    } else if (peer->ss_family == AF_INET6) {
         const struct sockaddr_in6 *v6 = (const struct sockaddr_in6 *)(const void *)peer;
         (void)uv_ip6_name(v6, host, sizeof host);
         port = ntohs(v6->sin6_port);

@@ -104,12 +104,15 @@ enum status uv_bind_listen(struct env *env,
     ensure(listener->accepted != NULL);
     struct uv_address parts;
     struct sockaddr_storage where;
-    const char *complaint = uv_address_split(address, &parts);
-    if (complaint == NULL && uv_address_is_name(&parts)) {
+    const char *complaint = listener->is_unix ? NULL : uv_address_split(address, &parts);
+    if (listener->is_unix) {
+        complaint = uv_unix_parse(address, &where) ? NULL : uv_errno_text(ENAMETOOLONG);
+    } else if (complaint == NULL && uv_address_is_name(&parts)) {
         bind_later(uv_env_of(env), &parts, listener);
         return STATUS_OK;
+    } else if (complaint == NULL) {
+        complaint = uv_address_parse(&parts, &where);
     }
-    complaint = complaint != NULL ? complaint : uv_address_parse(&parts, &where);
     if (complaint != NULL) {
         return error_set(error, STATUS_INVALID, "listen %s: %s", address, complaint);
     }

@@ -11,7 +11,8 @@
 #include "uv_shared.h"
 
 #define UV_HOST_BYTES 256u
-#define UV_NUMERIC_BYTES (INET6_ADDRSTRLEN + 16) /* for a numeric address with its port */
+/* This is room for a numeric address or the path of a socket, with its port. */
+#define UV_NUMERIC_BYTES (LIMIT_SOCKET_PATH_BYTES + 16)
 #define UV_READ_BUFFER_BYTES (64u * 1024u)
 /* getrandom(2) always fills a request of up to 256 bytes completely. */
 #define UV_RANDOM_COUNT 32u
@@ -141,9 +142,18 @@ enum status uv_bind_listen(struct env *env,
                            struct error *error);
 void uv_bind_close(struct uv_env *env);
 
+/* uv_unix.c has what differs for a Unix socket. A failure to bind sets errno. */
+bool uv_unix_parse(const char *path, struct sockaddr_storage *out_where);
+const char *uv_unix_path(const struct sockaddr_storage *where);
+bool uv_unix_bind(int fd, const struct sockaddr_storage *where, uint32_t file_mode);
+/* Removes the file of a listening socket, if it has one. */
+void uv_unix_remove(int listening);
+
 /* uv_shared.c gives a listener a feed in place of a socket. The last two are like uv_net's. */
 bool uv_shared_has(const struct uv_env *env, const struct sockaddr_storage *where);
-int uv_shared_open(const struct uv_env *env, const struct sockaddr_storage *where);
+int uv_shared_open(const struct uv_env *env,
+                   const struct sockaddr_storage *where,
+                   uint32_t file_mode);
 int uv_shared_accept(int feed, struct sockaddr_storage *out_peer);
 
 /* uv_net.c implements the socket operations. This one returns 0 or an errno. */
@@ -151,7 +161,7 @@ int uv_net_listen_at(struct uv_env *env,
                      const struct sockaddr_storage *where,
                      struct env_listener *listener);
 /* These two return a socket, or -1 with errno set. */
-int uv_net_open_listener(const struct sockaddr_storage *where);
+int uv_net_open_listener(const struct sockaddr_storage *where, uint32_t file_mode);
 int uv_net_accept(int listening, struct sockaddr_storage *out_peer);
 /* Gives a connection its socket, or -1 if there is none. */
 void uv_net_dialled(struct env_conn *conn, int fd);

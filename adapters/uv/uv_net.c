@@ -51,6 +51,7 @@ struct conn {
     struct listener *lender; /* whose own_files it uses, or NULL */
     struct list lender_link; /* in lender->closing, or in no list */
     unsigned writes;         /* calls of uv_write that are under way; drained() is owed */
+    bool is_unix;
     bool is_paused;
     bool is_ended;         /* no more input: the peer closed, or the socket broke */
     bool is_broken;        /* output can no longer be sent */
@@ -199,15 +200,20 @@ void uv_net_hung_up(struct env_conn *port)
 static void write_failed(struct conn *c, int error)
 {
     int fd = -1;
+    bool is_unwatched = c->is_unix && !c->is_broken;
     note_broken(c, "write", error);
     if (wants_broken(c) && uv_fileno((uv_handle_t *)&c->tcp, &fd) == 0) {
         (void)shutdown(fd, SHUT_RDWR); /* fails harmlessly if already broken */
+        if (is_unwatched) {
+            uv_hangup_watch(uv_env_of(c->port.env), fd, &c->port);
+        }
     }
 }
 
+/* A Unix socket reports a clean close as a hang-up too, while its input is still to be read. */
 static void watch_hangup(struct conn *c, int fd)
 {
-    if (wants_broken(c) && !c->is_closing) {
+    if (wants_broken(c) && !c->is_closing && !c->is_unix) {
         uv_hangup_watch(uv_env_of(c->port.env), fd, &c->port);
     }
 }
@@ -455,8 +461,10 @@ static const char *find_local(const struct listener *l, struct conn *c, int fd)
 static void accept_conn(struct listener *l, int fd, const struct sockaddr_storage *peer)
 {
     struct uv_env *env = l->env;
-    set_options(env, fd);
-    if (memory_is_small(&env->port) && !l->port->is_reserved) {
+    if (!l->port->is_unix) {
+        set_options(env, fd);
+    }
+    if (memory_is_small(&env->port) && !l->port->is_reserved && !l->port->is_unix) {
         /* A container pays for the megabytes that the kernel would queue for each slow reader. */
         set_option(env,
                    fd,
@@ -465,6 +473,7 @@ static void accept_conn(struct listener *l, int fd, const struct sockaddr_storag
                    (int)memory_share(&env->port, SHARE_SOCKET));
     }
     struct conn *c = conn_create(env, l->port->own_files > 0 ? l : NULL);
+    c->is_unix = l->port->is_unix;
     int failed = uv_tcp_open(&c->tcp, fd);
     ensure(failed == 0);
 
@@ -474,7 +483,7 @@ static void accept_conn(struct listener *l, int fd, const struct sockaddr_storag
     struct env_conn *port = has_threads ? uv_io_wrap(env->io, l->port, &c->port, fd) : &c->port;
     c->shown = port;
     port->local = find_local(l, c, fd);
-    l->port->accepted(l->port, port, text);
+    l->port->accepted(l->port, port, l->port->is_unix ? l->address : text);
     ensure(port->events != NULL);
     watch_hangup(c, fd);
     if (!c->is_closing && !c->is_paused) {
@@ -584,18 +593,25 @@ static void on_retry(struct env_timer *timer)
 
 /* ---- listening ------------------------------------------------------------------------------- */
 
-int uv_net_open_listener(const struct sockaddr_storage *where)
+static bool bind_port(int fd, const struct sockaddr_storage *where)
+{
+    bool is_v6 = where->ss_family == AF_INET6;
+    socklen_t size = is_v6 ? sizeof(struct sockaddr_in6) : sizeof(struct sockaddr_in);
+    int on = 1;
+    return setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0 &&
+           (!is_v6 || setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof on) == 0) &&
+           bind(fd, (const struct sockaddr *)where, size) == 0;
+}
+
+int uv_net_open_listener(const struct sockaddr_storage *where, uint32_t file_mode)
 {
     int fd = socket(where->ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0) {
         return -1;
     }
-    bool is_v6 = where->ss_family == AF_INET6;
-    socklen_t size = is_v6 ? sizeof(struct sockaddr_in6) : sizeof(struct sockaddr_in);
-    int on = 1;
-    if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0 ||
-        (is_v6 && setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof on) != 0) ||
-        bind(fd, (const struct sockaddr *)where, size) != 0 || listen(fd, BACKLOG) != 0) {
+    bool is_bound =
+        where->ss_family == AF_UNIX ? uv_unix_bind(fd, where, file_mode) : bind_port(fd, where);
+    if (!is_bound || listen(fd, BACKLOG) != 0) {
         int error = errno;
         (void)close(fd);
         errno = error;
@@ -609,7 +625,8 @@ int uv_net_listen_at(struct uv_env *env,
                      struct env_listener *listener)
 {
     bool is_shared = uv_shared_has(env, where);
-    int fd = is_shared ? uv_shared_open(env, where) : uv_net_open_listener(where);
+    int fd = is_shared ? uv_shared_open(env, where, listener->file_mode)
+                       : uv_net_open_listener(where, listener->file_mode);
     if (fd < 0) {
         return errno;
     }
@@ -678,6 +695,9 @@ struct env_conn *uv_net_connect(struct env *port,
 static void on_listener_closed(uv_handle_t *handle)
 {
     struct listener *l = handle->data;
+    if (!l->is_shared) {
+        uv_unix_remove(l->fd);
+    }
     (void)close(l->fd);
     mem_free(l);
 }

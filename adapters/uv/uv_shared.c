@@ -27,6 +27,7 @@
 
 struct request {
     struct sockaddr_storage where;
+    uint32_t file_mode;
     uint32_t index;
 };
 
@@ -109,20 +110,25 @@ void uv_env_share(struct uv_env *env, const struct uv_sharing *sharing)
 
 static uint16_t port_of(const struct sockaddr_storage *where)
 {
-    struct sockaddr_in start; /* Both families have the port at the same place. */
+    struct sockaddr_in start; /* Both IP families have the port at the same place. */
     memcpy(&start, where, sizeof start);
-    return ntohs(start.sin_port);
+    return where->ss_family == AF_UNIX ? 0 : ntohs(start.sin_port);
 }
 
 bool uv_shared_has(const struct uv_env *env, const struct sockaddr_storage *where)
 {
-    return env->sharing != NULL && env->sharing->is_shared(env->sharing, port_of(where));
+    return env->sharing != NULL &&
+           (where->ss_family == AF_UNIX || env->sharing->is_shared(env->sharing, port_of(where)));
 }
 
 /* This waits for the dispatcher, which itself waits for nobody. */
-int uv_shared_open(const struct uv_env *env, const struct sockaddr_storage *where)
+int uv_shared_open(const struct uv_env *env,
+                   const struct sockaddr_storage *where,
+                   uint32_t file_mode)
 {
-    struct request request = {.where = *where, .index = env->sharing->index};
+    struct request request = {.where = *where,
+                              .file_mode = file_mode,
+                              .index = env->sharing->index};
     int feed[2];
     int answer = EPIPE;
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, feed) != 0) {
@@ -185,8 +191,9 @@ int uv_dispatcher_leave(struct uv_dispatcher *d)
 }
 
 /* Returns NULL with errno set if nobody can listen there. */
-static struct port *open_port(struct uv_dispatcher *d, const struct sockaddr_storage *where)
+static struct port *open_port(struct uv_dispatcher *d, const struct request *request)
 {
+    const struct sockaddr_storage *where = &request->where;
     struct port port = {.number = port_of(where), .held = -1};
     uv_address_format(where, port.address, sizeof port.address);
     for (uint32_t k = 0; k < d->port_count; k++) {
@@ -195,7 +202,7 @@ static struct port *open_port(struct uv_dispatcher *d, const struct sockaddr_sto
         }
     }
     errno = EMFILE;
-    port.fd = d->port_count < PORTS_MAX ? uv_net_open_listener(where) : -1;
+    port.fd = d->port_count < PORTS_MAX ? uv_net_open_listener(where, request->file_mode) : -1;
     if (port.fd < 0) {
         return NULL;
     }
@@ -213,7 +220,7 @@ static void answer_request(struct uv_dispatcher *d)
     if (feed < 0) {
         return;
     }
-    struct port *p = open_port(d, &request.where);
+    struct port *p = open_port(d, &request);
     int answer = p == NULL ? errno : EADDRINUSE;
     if (p != NULL && p->feeds[request.index] < 0) {
         p->feeds[request.index] = feed;
@@ -307,6 +314,7 @@ void uv_dispatcher_run(struct uv_dispatcher *d, int wake_fd, unsigned timeout_ms
     }
     for (uint32_t k = d->port_count; k > 0; k--) {
         if (!has_feed(&d->ports[k - 1])) {
+            uv_unix_remove(d->ports[k - 1].fd);
             close_port(d, &d->ports[k - 1]);
         }
     }

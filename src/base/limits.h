@@ -574,6 +574,8 @@
 #define LIMIT_GROUPS 1024u
 /* Limits the addresses on which a node listens for clients. Redis has the same limit. */
 #define LIMIT_LISTEN_ADDRESSES 16u
+/* Limits the path of a Unix socket. Linux has no room for more. */
+#define LIMIT_SOCKET_PATH_BYTES 107u
 /* Limits the host names that a node looks up at once. */
 #define LIMIT_LOOKUPS 320u
 /* Limits the addresses of one host name that a node uses. */

@@ -54,6 +54,7 @@ static void append_flags(const struct client *c, struct buf *out)
         {tracker_has(c->tracker, TRACKING_BROKEN), "R"},
         {tracker_has(c->tracker, TRACKING_BCAST), "B"},
         {c->must_close, "c"},
+        {c->is_unix, "U"},
         {c->is_protected, "e"},
         {c->is_no_touch, "T"},
     };

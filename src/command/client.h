@@ -65,6 +65,7 @@ struct client {
     const char *local;       /* this node's address; borrowed */
     char peer[CLIENT_ADDRESS_BYTES];
     bool is_tls;
+    bool is_unix;
     bool is_at_sentinel;       /* Its port is only a Sentinel, and it has no session. */
     struct topology *topology; /* borrowed; NULL unless the port is for clients in Cluster mode */
     struct buf name;

@@ -145,7 +145,9 @@ static void init_endpoints(struct node *node)
                      is_valid ? address : bound[0]);
     }
     if (o->config.is_plain_closed) {
-        map_set_word(c->profile.client, c->endpoints.at[ENDPOINT_TLS - 1]);
+        /* An empty word would mean that the node has not announced itself yet. */
+        const char *tls = c->endpoints.at[ENDPOINT_TLS - 1];
+        map_set_word(c->profile.client, tls[0] != '\0' ? tls : "unixsocket");
     }
 }
 
@@ -475,7 +477,7 @@ enum status node_open_member(void *owner, struct error *error)
             node->log.stats.cut_bytes > 0 ? ENV_LEVEL_WARNING : ENV_LEVEL_INFO,
             "ready listen=%s node=%" PRIu32 "/%" PRIu32 " incarnation=%" PRIu32
             " cut_bytes=%" PRIu64 " took_ms=%" PRIu64,
-            listen_either(&node->options.listen, LISTEN_PLAIN)[0],
+            listen_first(&node->options.listen),
             node->cluster.identity.number,
             map_count_nodes(node->cluster.map),
             node->cluster.identity.start_number,

@@ -56,6 +56,11 @@ struct bytes address_host(struct bytes address)
     return address_split(address, &host, &port) ? host : bytes_of_text("");
 }
 
+bool address_is_path(const char *address)
+{
+    return address[0] == '/' && address_host(bytes_of_text(address)).size == 0;
+}
+
 struct bytes address_bare_host(struct bytes address)
 {
     struct bytes host = address_host(address);

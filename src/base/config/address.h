@@ -53,6 +53,9 @@ uint16_t address_port(struct bytes address);
 bool address_host_is_name(struct bytes host);
 /* Returns true for ::1, localhost and the numeric addresses that start with 127. */
 bool address_host_is_loopback(struct bytes host);
+/* Returns true for the path of a Unix socket, which is never a valid "host:port". */
+bool address_is_path(const char *address);
+
 /* Returns true for a wildcard host, which a node can listen on but others cannot connect to. */
 bool address_host_is_any(struct bytes host);
 

@@ -32,9 +32,16 @@ struct listen_row {
 
 extern const struct listen_row listen_table[LISTEN_KIND_COUNT];
 
+/* A Unix socket serves the same clients as LISTEN_PLAIN. */
+struct listen_socket {
+    const char *path; /* borrowed; NULL if the node has no such socket */
+    uint32_t file_mode;
+};
+
 /* Each kind has a list of borrowed texts "host:port", which ends with NULL. */
 struct listen_addresses {
     const char *at[LISTEN_KIND_COUNT][LIMIT_LISTEN_ADDRESSES + 1];
+    struct listen_socket unix_socket;
 };
 
 /* Returns the addresses of this kind, or those of its partner if it has none. */
@@ -42,6 +49,13 @@ static inline const char *const *listen_either(const struct listen_addresses *l,
                                                enum listen_kind kind)
 {
     return l->at[l->at[kind][0] != NULL ? kind : listen_table[kind].partner];
+}
+
+/* Returns the address by which logs and reports name the node. */
+static inline const char *listen_first(const struct listen_addresses *l)
+{
+    const char *address = listen_either(l, LISTEN_PLAIN)[0];
+    return address != NULL ? address : l->unix_socket.path;
 }
 
 #endif

@@ -80,6 +80,8 @@ struct options {
     const char *log_format;
     const char *audit_log; /* NULL if not given */
     struct address_list listen[LISTEN_KIND_COUNT];
+    struct listen_socket unix_socket;
+    const char *unixsocketperm; /* as typed; it is applied to `unix_socket` */
     const char *peer; /* --peer as given, or NULL */
     struct address_list join;
     const char *host;    /* --host as given, or NULL */

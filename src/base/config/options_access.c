@@ -14,6 +14,7 @@
 
 #define SCHEME_PLAIN "redis://"
 #define SCHEME_TLS "rediss://"
+#define SCHEME_UNIX "unix://"
 /* A URL without a port names the same node as it does for any Redis client. */
 #define URL_PORT ":6379"
 #define SEPARATORS ", \t\r\n"
@@ -186,7 +187,7 @@ static enum status take_list(struct options_access *a, struct error *error)
         if (is_url(at)) {
             s = take_url(part, a, error);
         } else if (find_any(part, "@/") < part.size) {
-            s = refuse("a URL begins with " SCHEME_PLAIN " or " SCHEME_TLS, error);
+            s = refuse("a URL begins with " SCHEME_PLAIN ", " SCHEME_TLS " or " SCHEME_UNIX, error);
         } else {
             s = take_hosts(part, false, &a->nodes, error);
         }
@@ -199,10 +200,26 @@ static enum status take_list(struct options_access *a, struct error *error)
     return s == STATUS_OK && a->nodes.count == 0 ? refuse("name a node as HOST:PORT", error) : s;
 }
 
+static enum status take_socket(const char *path, struct options_access *a, struct error *error)
+{
+    if (path[0] != '/' || strlen(path) > LIMIT_SOCKET_PATH_BYTES) {
+        return options_refuse(error,
+                              "--connect: name a socket by its full path of at most %u bytes",
+                              LIMIT_SOCKET_PATH_BYTES);
+    }
+    if (a->is_tls) {
+        return refuse("a Unix socket has no TLS; leave out --tls", error);
+    }
+    (void)snprintf(a->nodes.text[a->nodes.count++], ADDRESS_BYTES, "%s", path);
+    return STATUS_OK;
+}
+
 enum status options_settle_access(struct options_access *access, struct error *error)
 {
     ensure(access->connect != NULL); /* It has a default. */
-    enum status s = take_list(access, error);
+    enum status s = begins_with(access->connect, SCHEME_UNIX)
+                        ? take_socket(access->connect + strlen(SCHEME_UNIX), access, error)
+                        : take_list(access, error);
     if (s != STATUS_OK) {
         return s;
     }

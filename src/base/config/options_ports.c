@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <strings.h>
 
 #include "base/config/parser.h"
@@ -55,6 +56,11 @@ static enum status settle_pair(struct options *o, enum listen_kind tls, struct e
     if (!o->node.is_plain_closed) {
         return STATUS_OK;
     }
+    if (o->tls_port == 0 && o->listen[row->partner].count > 0) {
+        return options_refuse(error,
+                              "%s needs --tls-port, since --port 0 allows no port without TLS",
+                              listen_table[row->partner].option);
+    }
     if (o->listen[tls].count == 0) {
         o->listen[tls] = o->listen[row->partner];
         if (row->endpoint != ENDPOINT_COUNT && announced[row->endpoint] == 0) {
@@ -100,12 +106,40 @@ static bool is_callable_host(const char *given)
            (address[0] == '[' ? inet_pton(AF_INET6, host, &parsed) == 1 : *at == '\0');
 }
 
+static enum status settle_unix_socket(struct options *o, struct error *error)
+{
+    struct listen_socket *socket = &o->unix_socket;
+    const char *mode = o->unixsocketperm != NULL ? o->unixsocketperm : "0";
+    char *end = NULL;
+    unsigned long bits = strtoul(mode, &end, 8);
+    if (!isdigit((unsigned char)mode[0]) || *end != '\0' || bits > 0777) {
+        return options_refuse(error, "--unixsocketperm %s: write it in octal, from 0 to 777", mode);
+    }
+    socket->file_mode = (uint32_t)bits;
+    /* Redis' files switch the socket off with an empty path. */
+    if (socket->path != NULL && socket->path[0] == '\0') {
+        socket->path = NULL;
+    }
+    if (socket->path != NULL && strlen(socket->path) > LIMIT_SOCKET_PATH_BYTES) {
+        return options_refuse(error,
+                              "--unixsocket: the path of a socket has at most %u bytes",
+                              LIMIT_SOCKET_PATH_BYTES);
+    }
+    if (o->port == 0 && o->tls_port == 0 && socket->path == NULL) {
+        return options_refuse(
+            error,
+            "--port 0 leaves no port for clients; give --tls-port or --unixsocket");
+    }
+    return STATUS_OK;
+}
+
 enum status options_settle_ports(struct options *o, struct error *error)
 {
-    o->node.is_plain_closed = o->port == 0;
-    if (o->node.is_plain_closed && o->tls_port == 0) {
-        return options_refuse(error, "--port 0 leaves no port for clients; give --tls-port");
+    enum status s = settle_unix_socket(o, error);
+    if (s != STATUS_OK) {
+        return s;
     }
+    o->node.is_plain_closed = o->port == 0;
     if (!o->node.is_plain_closed && o->port != OPTIONS_PORT_NOT_GIVEN) {
         o->listen[LISTEN_PLAIN] = at_port(&o->listen[LISTEN_PLAIN], o->port);
     }
@@ -137,7 +171,7 @@ enum status options_settle_ports(struct options *o, struct error *error)
     o->is_zookeeper_plain_closed = o->node.is_plain_closed &&
                                    o->listen[LISTEN_ZOOKEEPER].count > 0 &&
                                    o->listen[LISTEN_ZOOKEEPER_TLS].count > 0;
-    enum status s = check_sentinel_password(o, error);
+    s = check_sentinel_password(o, error);
     for (enum listen_kind k = LISTEN_TLS + 1; k < LISTEN_KIND_COUNT && s == STATUS_OK; k++) {
         s = listen_table[k].is_tls ? settle_pair(o, k, error) : STATUS_OK;
     }
@@ -291,10 +325,11 @@ enum status options_check_exposure(const struct options *o, struct error *error)
                               "--tls-port %" PRIu32 ": that is the port for peers; take another",
                               o->tls_port);
     }
+    bool has_port = !o->node.is_plain_closed || o->tls_port != 0;
     const char *peer = is_exposed(o->peer_listen) ? o->peer_listen : NULL;
     enum status s = check_guards(o,
                                  "--listen",
-                                 find_exposed(&o->listen[LISTEN_PLAIN]),
+                                 has_port ? find_exposed(&o->listen[LISTEN_PLAIN]) : NULL,
                                  !o->node.is_plain_closed,
                                  error);
     for (enum listen_kind k = LISTEN_TLS + 1; k < LISTEN_KIND_COUNT && s == STATUS_OK; k++) {

@@ -364,6 +364,13 @@ const struct option options_server_table[] = {
      .topic = OPTION_TOPIC_ADDRESSES,
      .help = "replaces the port of each --listen address. 0 closes the plain port, and leaves\n"
              "the default of --peer as it is"},
+    {"--unixsocket", "FILE", OPTION_TEXT, offsetof(struct options, unix_socket.path),
+     .topic = OPTION_TOPIC_ADDRESSES,
+     .help = "a Unix socket for the clients on this machine. Its directory must exist."},
+    {"--unixsocketperm", "MODE", OPTION_TEXT, offsetof(struct options, unixsocketperm),
+     .topic = OPTION_TOPIC_ADDRESSES,
+     .help = "the permissions of that socket in octal, such as 770. Default: what the umask\n"
+             "leaves."},
     {"--tls-port", "PORT", OPTION_NUMBER, offsetof(struct options, tls_port),
      .max = UINT16_MAX, .fallback = "0",
      .topic = OPTION_TOPIC_TLS,

@@ -9,7 +9,7 @@
      .fallback = "127.0.0.1:7379",                                                                 \
      .help = "the node to ask, by its address for clients or by a URL such as\n"                   \
              "rediss://USER:PASSWORD@HOST:PORT. Up to 16, separated by commas, are tried in\n"     \
-             "turn"},                                                                              \
+             "turn. A Unix socket is unix://PATH."},                                               \
     {"--tls", NULL, OPTION_FLAG, offsetof(struct options, access.is_tls),                          \
      .help = "use TLS. The node's certificate must be for the host of --connect."},                \
     {"--cacert", "FILE", OPTION_TLS, offsetof(struct options, access.tls),                         \

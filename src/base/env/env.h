@@ -133,6 +133,9 @@ struct env_listener {
      * they use no others. One that is closing may be cut short to make room.
      */
     uint32_t own_files;
+    /* If this is set, the address is the path of a Unix socket, and each peer is "path:0". */
+    bool is_unix;
+    uint32_t file_mode; /* the permissions of that socket's file, or 0 for those of the umask */
     /* I/O threads may serve its connections (UV-12); if it is reserved, as peers (UV-21). */
     bool allows_threads;
     /*

@@ -47,6 +47,17 @@ static void show_dir(const struct command_admin *admin, struct buf *out)
     buf_append_text(out, admin->data_dir);
 }
 
+static void show_socket(const struct command_admin *admin, struct buf *out)
+{
+    const char *path = admin->listen != NULL ? admin->listen->unix_socket.path : NULL;
+    buf_append_text(out, path != NULL ? path : "");
+}
+
+static void show_socket_mode(const struct command_admin *admin, struct buf *out)
+{
+    buf_printf(out, "%" PRIo32, admin->listen != NULL ? admin->listen->unix_socket.file_mode : 0);
+}
+
 static void show_output_limit(const struct command_admin *admin, struct buf *out)
 {
     buf_printf(out, "normal %u 0 0 slave 0 0 0 pubsub ", LIMIT_OUTPUT_BYTES);
@@ -165,8 +176,8 @@ const struct setting setting_table[] = {
     {.name = "databases", .change = SETTING_IMMUTABLE, .number = LIMIT_DATABASES},
     {.name = "tls-port", .type = SETTING_NUMBER, .source = SETTING_FROM_PORT, .number = LISTEN_TLS,
      .max = UINT16_MAX, .hint = "addresses are given at the start, see --tls-port"},
-    IMMUTABLE("unixsocket", ""),
-    IMMUTABLE("unixsocketperm", "0"),
+    SHOWN("unixsocket", SETTING_IMMUTABLE, show_socket),
+    SHOWN("unixsocketperm", SETTING_IMMUTABLE, show_socket_mode),
 
     /* TLS. */
     TLS("tls-auth-clients", TLS_AUTH_CLIENTS),

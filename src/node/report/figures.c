@@ -19,8 +19,8 @@
 
 static const char *address_of(const struct readings *r)
 {
-    enum listen_kind kind = r->topology != NULL ? LISTEN_CLUSTER : LISTEN_PLAIN;
-    return listen_either(&r->node->options.listen, kind)[0];
+    const struct listen_addresses *listen = &r->node->options.listen;
+    return r->topology != NULL ? listen_either(listen, LISTEN_CLUSTER)[0] : listen_first(listen);
 }
 
 static uint32_t peers_reached(const struct cluster *c)

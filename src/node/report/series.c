@@ -17,7 +17,7 @@ void series_identity(const struct readings *r, struct exposition *e)
     buf_append(&id, "", 1);
     exposition_label(e, "cluster_id", (const char *)id.data);
     exposition_label_number(e, "number", node->cluster.identity.number);
-    exposition_label(e, "address", listen_either(&node->options.listen, LISTEN_PLAIN)[0]);
+    exposition_label(e, "address", listen_first(&node->options.listen));
     exposition_label(e, "version", DOUGONG_VERSION);
     exposition_value(e, 1);
     buf_deinit(&id);

@@ -557,6 +557,7 @@ struct connection *connection_accept(struct front *f,
     bytes_copy(c->local, bytes_of_text(local));
     session_init(&c->session, f->server, peer, c->local);
     c->session.client.is_tls = listen_table[listener->kind].is_tls;
+    c->session.client.is_unix = listener->port.is_unix;
     c->session.client.certified_names = tls_conn_users(conn);
     if (f->options.topologies[listener->kind] != NULL) {
         session_set_topology(&c->session, f->options.topologies[listener->kind]);

@@ -109,6 +109,7 @@ struct front {
     struct server *server; /* All its sessions are part of a struct connection. */
     struct front_options options;
     struct front_listener listeners[LISTEN_SENTINEL][LIMIT_LISTEN_ADDRESSES]; /* by kind */
+    struct front_listener unix_listener;
     struct front_guest guest;
     struct spare_place spares[SERVER_SPARE_PLACES]; /* the oldest first */
     uint32_t spare_count;

@@ -99,7 +99,7 @@ static void on_accepted(struct env_listener *listener, struct env_conn *conn, co
         refuse(f, conn, bytes_of_text(is_mute ? "" : RESP_TOO_MANY_CLIENTS));
         return;
     }
-    if (server_settings(f->server)->keepalive_s != LIMIT_SILENCE_S) {
+    if (server_settings(f->server)->keepalive_s != LIMIT_SILENCE_S && !listener->is_unix) {
         env_conn_keep_alive(conn, (uint32_t)server_settings(f->server)->keepalive_s);
     }
     /* kazoo polls the socket before each packet, so it overlooks a second one in a record. */
@@ -141,7 +141,31 @@ enum status front_listen_at(struct env *env,
     return s;
 }
 
-/* A guest opens only the two ordinary ports. The Sentinel ports are not the front's. */
+static enum status listen_at_socket(struct front *f, struct error *error)
+{
+    const struct listen_socket *socket = &f->options.listen->unix_socket;
+    struct front_listener *l = &f->unix_listener;
+    if (socket->path == NULL || l->address != NULL) {
+        return STATUS_OK;
+    }
+    *l = (struct front_listener){
+        .port = {.accepted = on_accepted,
+                 .owner = f,
+                 .is_unix = true,
+                 .file_mode = socket->file_mode,
+                 .allows_threads = true,
+                 .outline = resp_outline},
+        .kind = LISTEN_PLAIN,
+        .address = socket->path,
+    };
+    enum status s = env_listen(f->env, l->address, &l->port, error);
+    if (s == STATUS_OK) {
+        env_log(f->env, ENV_LEVEL_INFO, "listening on a Unix socket at=%s", l->address);
+    }
+    return s;
+}
+
+/* A guest opens only the ordinary ports and the socket. The Sentinel ports are not the front's. */
 enum status front_listen(struct front *f, struct error *error)
 {
     const struct front_options *o = &f->options;
@@ -158,7 +182,7 @@ enum status front_listen(struct front *f, struct error *error)
         model.port.outline = front_is_for_zookeeper(k) ? NULL : resp_outline;
         s = front_listen_at(f->env, o->tls, o->listen, model, f->listeners[k], error);
     }
-    return s;
+    return s == STATUS_OK ? listen_at_socket(f, error) : s;
 }
 
 enum status front_open_as_guest(struct front *f,

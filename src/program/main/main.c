@@ -140,7 +140,7 @@ static struct node_options node_options_of(const struct configuration *c, const 
 {
     const struct options *options = &c->options;
     static const struct tls_reader tls_reader = {.read = tls_files_read};
-    struct listen_addresses listen = {0};
+    struct listen_addresses listen = {.unix_socket = options->unix_socket};
     for (enum listen_kind k = 0; k < LISTEN_KIND_COUNT; k++) {
         if (options_binds(options, k)) {
             (void)point_at(&options->listen[k], listen.at[k]);
@@ -300,6 +300,11 @@ static enum status try_listening(const struct options *options,
         for (uint32_t i = 0; options_binds(options, k) && i < list->count && s == STATUS_OK; i++) {
             s = env_listen(uv_env_port(env), list->text[i], &listener, error);
         }
+    }
+    struct env_listener local = {.accepted = never_accepted, .is_unix = true};
+    if (s == STATUS_OK && options->unix_socket.path != NULL) {
+        local.file_mode = options->unix_socket.file_mode;
+        s = env_listen(uv_env_port(env), options->unix_socket.path, &local, error);
     }
     uv_env_destroy(env);
     return s;

@@ -170,7 +170,7 @@ static void free_visits(struct visits *all)
 static bool leads_here(const char *address)
 {
     struct bytes host = address_host(bytes_of_text(address));
-    return address_host_is_loopback(host) || address_host_is_any(host);
+    return address_host_is_loopback(host) || address_host_is_any(host) || address_is_path(address);
 }
 
 /*

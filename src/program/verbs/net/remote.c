@@ -6,6 +6,7 @@
 #include <poll.h>
 #include <stdio.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include "base/assert.h"
@@ -92,10 +93,26 @@ static int connect_to(struct remote *c, const struct addrinfo *where)
     return problem;
 }
 
+static enum status dial_socket(struct remote *c)
+{
+    struct sockaddr_un where = {.sun_family = AF_UNIX};
+    (void)snprintf(where.sun_path, sizeof where.sun_path, "%s", c->options.address);
+    const struct addrinfo a = {.ai_family = AF_UNIX,
+                               .ai_socktype = SOCK_STREAM,
+                               .ai_addr = (struct sockaddr *)&where,
+                               .ai_addrlen = sizeof where};
+    c->start_ms = ask_now_ms();
+    int problem = connect_to(c, &a);
+    return problem == 0 ? STATUS_OK : fail(c, strerror(problem));
+}
+
 static enum status dial(struct remote *c)
 {
     struct bytes host = {0};
     uint16_t port = 0;
+    if (address_is_path(c->options.address)) {
+        return dial_socket(c);
+    }
     if (!address_split(bytes_of_text(c->options.address), &host, &port)) {
         return error_set(c->options.error,
                          STATUS_MALFORMED,
