@@ -16,6 +16,8 @@
 #define LIMIT_KEY_BYTES (64u * KIB)
 /* Limits a string, or an element of a collection. */
 #define LIMIT_VALUE_BYTES (64u * MIB)
+/* Limits a string that SETBIT and BITFIELD have made longer than that. It has 2^32 bits. */
+#define LIMIT_BITMAP_BYTES (512u * MIB)
 /* Limits the databases. */
 #define LIMIT_DATABASES 16u
 /* Limits the arguments of a command. */

@@ -185,4 +185,6 @@ def are_same(command, reference, subject):
 def are_same_contents(command, reference, subject):
     """For the final state, where it is not known whether a hash or a set has an order."""
     comparer = {b"HGETALL": unordered_pairs, b"SMEMBERS": unordered}.get(command[0])
-    return reference == subject or (comparer or comparer_of(command))(shortened(reference, subject), subject)
+    return reference == subject or (comparer or comparer_of(command))(
+        shortened(reference, subject), subject
+    )

@@ -131,14 +131,20 @@ def lcs(g):
     return [b"LCS", g.key(), g.key(), *options]
 
 
+def bit_offset(g):
+    """The reference takes no bits beyond its 64 MiB. test_sparse_bitmaps.py tries those."""
+    offset = g.offset()
+    return b"4294967296" if offset.isdigit() and 1 << 29 <= int(offset) < 1 << 32 else offset
+
+
 @production(4)
 def setbit(g):
-    return [b"SETBIT", g.key(), g.offset(), g.pick([b"0", b"1", b"1", b"2", b"-1", b"x"])]
+    return [b"SETBIT", g.key(), bit_offset(g), g.pick([b"0", b"1", b"1", b"2", b"-1", b"x"])]
 
 
 @production(3)
 def getbit(g):
-    return [b"GETBIT", g.key(), g.offset()]
+    return [b"GETBIT", g.key(), bit_offset(g)]
 
 
 def bit_unit(g):
@@ -176,7 +182,7 @@ def field_type(g):
 
 def field_offset(g):
     if g.chance(0.1):
-        return g.pick([b"-1", b"#-1", b"#", b"abc", b"", b"#9223372036854775807", b"4294967295"])
+        return g.pick([b"-1", b"#-1", b"#", b"abc", b"", b"#9223372036854775807", b"4294967296"])
     return b"%s%d" % (g.pick([b"", b"#"]), g.pick([0, 1, 2, 5, 7, 8, 15, 60, 100]))
 
 

@@ -67,6 +67,9 @@ static enum command_result dump_string(struct command_call *call, const struct o
     struct string string;
     struct buf payload;
     string_open(&string, call->view, call->args[1], object);
+    if (string_is_sparse(&string)) {
+        return command_fail(call, STRING_NOT_WHOLE);
+    }
     struct bytes value = string_whole(&string);
     buf_init(&payload, value.size + RDB_PAYLOAD_EXTRA_BYTES);
     bool is_done =

@@ -355,7 +355,8 @@ static enum rdb_verdict expand(struct view *view,
 
 static enum rdb_verdict restore_compressed(struct view *view,
                                            struct decoder *d,
-                                           struct buf *scratch)
+                                           struct buf *scratch,
+                                           uint64_t size_max)
 {
     uint64_t compressed_size = rdb_decode_count(d);
     uint64_t size = rdb_decode_count(d);
@@ -363,7 +364,7 @@ static enum rdb_verdict restore_compressed(struct view *view,
     if (d->has_failed || size / LZF_GROWTH_MAX > compressed.size) {
         return RDB_BAD_FORMAT;
     }
-    if (size > LIMIT_VALUE_BYTES) {
+    if (size > size_max) {
         return RDB_TOO_LARGE;
     }
     if (size == 0) {
@@ -382,19 +383,28 @@ enum rdb_verdict rdb_take_string(struct view *view,
                                  struct buf *scratch,
                                  struct bytes *out_value)
 {
+    return rdb_take_string_up_to(view, d, scratch, LIMIT_VALUE_BYTES, out_value);
+}
+
+enum rdb_verdict rdb_take_string_up_to(struct view *view,
+                                       struct decoder *d,
+                                       struct buf *scratch,
+                                       uint64_t size_max,
+                                       struct bytes *out_value)
+{
     bool is_encoded = false;
     uint64_t length = decode_length(d, &is_encoded);
     enum rdb_verdict verdict = RDB_BAD_FORMAT;
     if (!is_encoded) {
         *out_value = decode_bytes(d, length);
-        verdict = length <= LIMIT_VALUE_BYTES ? RDB_GOOD : RDB_TOO_LARGE;
+        verdict = length <= size_max ? RDB_GOOD : RDB_TOO_LARGE;
     } else {
         buf_clear(scratch, SIZE_MAX);
         if (length <= ENCODING_INT32) {
             rdb_append_decimal(scratch, rdb_decode_integer(d, (size_t)1 << length));
             verdict = RDB_GOOD;
         } else if (length == ENCODING_LZF) {
-            verdict = restore_compressed(view, d, scratch);
+            verdict = restore_compressed(view, d, scratch, size_max);
         }
         *out_value = buf_bytes(scratch);
     }

@@ -122,6 +122,12 @@ enum rdb_verdict rdb_take_string(struct view *view,
                                  struct decoder *d,
                                  struct buf *scratch,
                                  struct bytes *out_value);
+/* Does the same with another limit than LIMIT_VALUE_BYTES. */
+enum rdb_verdict rdb_take_string_up_to(struct view *view,
+                                       struct decoder *d,
+                                       struct buf *scratch,
+                                       uint64_t size_max,
+                                       struct bytes *out_value);
 
 /* Appends the text that an integer in a payload stands for. */
 void rdb_append_decimal(struct buf *out, int64_t number);

@@ -1,4 +1,5 @@
 /* BITFIELD and BITFIELD_RO treat a string as an array of small integers. */
+#include "base/level.h"
 #include "base/protocol/resp_writer.h"
 #include "command/argument.h"
 #include "command/types/bits.h"
@@ -162,7 +163,7 @@ static bool parse_op(struct command_call *call, size_t at, struct field_op *op)
     if (op->verb == FIELD_GET) {
         return true;
     }
-    if (op->offset + width > BITS_MAX) {
+    if (op->offset + width > bits_max(call->level)) {
         return argument_refuse(call, BITS_OFFSET_ERROR);
     }
     return argument_integer(call, call->args[at + 2], &op->operand);
@@ -339,8 +340,8 @@ static enum command_result bitfield_run(struct command_call *call)
     }
     struct string string;
     enum command_result stop;
-    bool is_read = p.size_min > 0 ? string_get(call, call->args[1], &string, &stop)
-                                  : string_look_up(call, call->args[1], &string, &stop);
+    bool is_read = p.size_min > 0 ? string_get_in_parts(call, call->args[1], &string, &stop)
+                                  : string_look_up_in_parts(call, call->args[1], &string, &stop);
     if (!is_read) {
         return stop;
     }
@@ -365,8 +366,13 @@ static uint64_t bitfield_growth(const struct bytes *args, size_t arg_count)
 {
     struct field_plan p;
     struct buf error = buf_empty(BUF_UNBOUNDED);
-    struct command_call call = {.args = args, .arg_count = arg_count, .resp = 2, .reply = &error};
+    struct command_call call = {.args = args,
+                                .arg_count = arg_count,
+                                .resp = 2,
+                                .reply = &error,
+                                .level = LEVEL_SPARSE_STRINGS};
     bool is_good = plan(&call, &p);
     buf_deinit(&error);
-    return is_good ? p.size_min : 0;
+    /* A longer string is sparse from the start, which adds next to nothing. */
+    return is_good && p.size_min <= LIMIT_VALUE_BYTES ? p.size_min : 0;
 }

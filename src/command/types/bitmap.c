@@ -105,7 +105,7 @@ static enum command_result setbit_run(struct command_call *call)
     }
     struct string string;
     enum command_result stop;
-    if (!string_get(call, call->args[1], &string, &stop)) {
+    if (!string_get_in_parts(call, call->args[1], &string, &stop)) {
         return stop;
     }
     int64_t old = (int64_t)bits_read(&string, offset, 1);
@@ -119,7 +119,9 @@ static uint64_t setbit_growth(const struct bytes *args, size_t arg_count)
 {
     (void)arg_count;
     int64_t offset = 0;
-    bool is_place = bytes_to_i64(args[2], &offset) && offset >= 0 && offset < (int64_t)BITS_MAX;
+    /* A bit beyond that makes the string sparse, which adds next to nothing. */
+    bool is_place =
+        bytes_to_i64(args[2], &offset) && offset >= 0 && offset / BITS_PER_BYTE < LIMIT_VALUE_BYTES;
     return is_place ? (uint64_t)offset / BITS_PER_BYTE : 0;
 }
 
@@ -131,7 +133,7 @@ static enum command_result getbit_run(struct command_call *call)
     }
     struct string string;
     enum command_result stop;
-    if (!string_look_up(call, call->args[1], &string, &stop)) {
+    if (!string_look_up_in_parts(call, call->args[1], &string, &stop)) {
         return stop;
     }
     return string_end_integer(call, &string, (int64_t)bits_read(&string, offset, 1));
@@ -185,7 +187,7 @@ static uint64_t count_in(struct string *string, const struct string_range *bits)
     unsigned before = (unsigned)(first % BITS_PER_BYTE);
     unsigned behind = BITS_PER_BYTE - 1 - (unsigned)(last % BITS_PER_BYTE);
     uint64_t count = 0;
-    string_visit(string, first_byte, last_byte - first_byte + 1, count_piece, &count);
+    string_visit_stored(string, first_byte, last_byte - first_byte + 1, count_piece, &count);
     if (before > 0) {
         count -= (uint64_t)__builtin_popcountll(bits_read(string, first - before, before));
     }
@@ -200,7 +202,7 @@ static enum command_result bitcount_run(struct command_call *call)
 {
     struct string string;
     enum command_result stop;
-    if (!string_look_up(call, call->args[1], &string, &stop)) {
+    if (!string_look_up_in_parts(call, call->args[1], &string, &stop)) {
         return stop;
     }
     struct string_range range = {.first = 0, .last = -1};
@@ -256,7 +258,8 @@ static int64_t find_bit(struct string *string, uint64_t bit, const struct string
 {
     struct search s = {.hopeless = bit == 1 ? 0x00 : 0xff, .bits = *bits, .found = -1};
     size_t first = (size_t)bits->first / BITS_PER_BYTE;
-    string_visit(string, first, (size_t)bits->last / BITS_PER_BYTE + 1 - first, search_piece, &s);
+    size_t size = (size_t)bits->last / BITS_PER_BYTE + 1 - first;
+    (bit == 1 ? string_visit_stored : string_visit)(string, first, size, search_piece, &s);
     return s.found;
 }
 
@@ -308,7 +311,7 @@ static enum command_result bitpos_run(struct command_call *call)
     }
     struct string string;
     enum command_result stop;
-    if (!string_look_up(call, call->args[1], &string, &stop)) {
+    if (!string_look_up_in_parts(call, call->args[1], &string, &stop)) {
         return stop;
     }
     if (!string.is_there) { /* the other arguments are not checked */
@@ -379,13 +382,16 @@ static bool bitop_read(struct command_call *call,
     *out_sizes = (struct bitop_sizes){.shortest = SIZE_MAX};
     for (size_t i = BITOP_SOURCES_FROM; i < call->arg_count; i++) {
         struct string source;
-        if (!string_look_up(call, call->args[i], &source, out_stop)) {
+        if (!string_look_up_in_parts(call, call->args[i], &source, out_stop)) {
             return false;
         }
         size_t size = source.size;
         out_sizes->longest = MAX(out_sizes->longest, size);
         out_sizes->shortest = MIN(out_sizes->shortest, size);
-        out_sizes->total += size;
+        /* A sparse string counts by what it stores. */
+        out_sizes->total += string_is_sparse(&source)
+                                ? (uint64_t)source.pages.extent.count * STRING_PAGE_BYTES
+                                : size;
         if (i == BITOP_SOURCES_FROM) {
             out_sizes->first = size;
         }
@@ -437,8 +443,11 @@ static void merge(enum bitop op, uint8_t *result, struct bytes source)
     }
 }
 
+/* These are the bytes of the result from `offset` on. */
 struct merging {
     enum bitop op;
+    size_t offset;
+    size_t size;
     uint8_t *result;
     uint8_t *seen; /* For ONE, these are the bits of all sources so far. */
 };
@@ -447,10 +456,10 @@ static bool merge_piece(void *ctx, size_t offset, struct bytes piece)
 {
     const struct merging *m = ctx;
     if (m->seen == NULL) {
-        merge(m->op, m->result + offset, piece);
+        merge(m->op, m->result + (offset - m->offset), piece);
         return true;
     }
-    for (size_t i = 0, at = offset; i < piece.size; i++, at++) {
+    for (size_t i = 0, at = offset - m->offset; i < piece.size; i++, at++) {
         uint8_t bits = piece.data[i];
         m->result[at] = (uint8_t)((m->result[at] & ~bits) | (bits & ~m->seen[at]));
         m->seen[at] |= bits;
@@ -467,41 +476,116 @@ static size_t telling_size(enum bitop op, const struct bitop_sizes *sizes)
     return op == BITOP_AND ? sizes->shortest : sizes->longest;
 }
 
-/* The first source comes last, because three operators set it against the union of the others. */
+/* Opens a source, and returns how many of its bytes from `offset` on lie before `end`. */
+static size_t open_source(struct command_call *call,
+                          size_t arg,
+                          size_t offset,
+                          size_t end,
+                          struct string *out_source)
+{
+    enum command_result stop;
+    bool is_read = string_get_in_parts(call, call->args[arg], out_source, &stop);
+    ensure(is_read); /* bitop_read has already checked it. */
+    end = MIN(end, out_source->size);
+    return end > offset ? end - offset : 0;
+}
+
+/*
+ * Fills m->result, which the caller frees. The first source comes last, because three operators set
+ * it against the union of the others.
+ */
+static enum command_result merge_sources(struct command_call *call,
+                                         enum bitop op,
+                                         const struct bitop_sizes *sizes,
+                                         struct merging *m)
+{
+    size_t end = MIN(telling_size(op, sizes), m->offset + m->size);
+    size_t last = call->arg_count - 1;
+    enum command_result result = COMMAND_DONE;
+    m->result = mem_alloc_zero(m->size);
+    m->seen = op == BITOP_ONE ? mem_alloc_zero(m->size) : NULL;
+    for (size_t i = last; i >= BITOP_SOURCES_FROM && result == COMMAND_DONE; i--) {
+        struct string source;
+        size_t size = open_source(call, i, m->offset, end, &source);
+        m->op = op >= BITOP_DIFF && i > BITOP_SOURCES_FROM ? BITOP_OR : op;
+        if (size > 0 && i == last && op != BITOP_NOT && op != BITOP_ONE) {
+            string_read(&source, m->offset, size, m->result);
+        } else if (size > 0) {
+            string_visit(&source, m->offset, size, merge_piece, m);
+        }
+        result = string_end(call, &source);
+    }
+    mem_free(m->seen);
+    return result;
+}
+
 static enum command_result bitop_store(struct command_call *call,
                                        enum bitop op,
                                        const struct bitop_sizes *sizes)
 {
-    struct merging m = {
-        .result = mem_alloc_zero(sizes->longest),
-        .seen = op == BITOP_ONE ? mem_alloc_zero(sizes->longest) : NULL,
-    };
-    size_t most = telling_size(op, sizes);
-    size_t last = call->arg_count - 1;
-    enum command_result result = COMMAND_DONE;
-    for (size_t i = last; i >= BITOP_SOURCES_FROM && result == COMMAND_DONE; i--) {
-        struct string source;
-        bool is_read = string_get(call, call->args[i], &source, &result);
-        ensure(is_read); /* bitop_read has already checked it. */
-        size_t size = MIN(source.size, most);
-        m.op = op >= BITOP_DIFF && i > BITOP_SOURCES_FROM ? BITOP_OR : op;
-        if (i == last && op != BITOP_NOT && op != BITOP_ONE) {
-            string_read(&source, 0, size, m.result);
-        } else {
-            string_visit(&source, 0, size, merge_piece, &m);
-        }
-        result = string_end(call, &source);
-    }
-    mem_free(m.seen);
+    struct merging m = {.size = sizes->longest};
+    enum command_result result = merge_sources(call, op, sizes, &m);
     if (result == COMMAND_DONE) {
-        struct object object = {
-            .type = OBJECT_TYPE_STRING,
-            .value = bytes_of(m.result, sizes->longest),
-        };
+        struct object object = {.type = OBJECT_TYPE_STRING, .value = bytes_of(m.result, m.size)};
         result = string_put(call, call->args[2], &object);
     }
     mem_free(m.result);
     return result;
+}
+
+static bool note_offset(void *ctx, size_t offset, struct bytes piece)
+{
+    (void)piece;
+    *(size_t *)ctx = offset;
+    return false;
+}
+
+/*
+ * Returns the start of the first page from `at` on in which a source stores bytes, or a larger
+ * offset than any. `stored` remembers that for each source, so that no hole is searched twice.
+ */
+static size_t next_stored(struct command_call *call, size_t at, size_t *stored, struct pages *p)
+{
+    size_t next = LIMIT_BITMAP_BYTES;
+    for (size_t i = BITOP_SOURCES_FROM; i < call->arg_count && pages_spend(p, WORK_ITEM); i++) {
+        if (at == 0 || stored[i] < at) {
+            struct string source;
+            size_t size = open_source(call, i, at, LIMIT_BITMAP_BYTES, &source);
+            stored[i] = LIMIT_BITMAP_BYTES;
+            if (size > 0) {
+                view_expect_all(call->view, &source.object.extent);
+                string_visit_stored(&source, at, size, note_offset, &stored[i]);
+            }
+            pages_fail(p, source.pages.status);
+        }
+        next = MIN(next, stored[i]);
+    }
+    return next;
+}
+
+/* A result that is too long to be held whole is made a page at a time. */
+static enum command_result bitop_store_sparse(struct command_call *call,
+                                              enum bitop op,
+                                              const struct bitop_sizes *sizes)
+{
+    size_t *stored = mem_alloc_zero(call->arg_count * sizeof *stored);
+    struct string target;
+    string_open(&target, call->view, call->args[2], NULL);
+    string_change(&target, sizes->longest, (struct bytes){0});
+    for (size_t at = 0;; at += STRING_PAGE_BYTES) {
+        at = op == BITOP_NOT ? at : next_stored(call, at, stored, &target.pages);
+        if (at >= sizes->longest || !string_is_ok(&target)) {
+            break;
+        }
+        struct merging m = {.offset = at, .size = MIN(sizes->longest - at, STRING_PAGE_BYTES)};
+        if (merge_sources(call, op, sizes, &m) != COMMAND_DONE) {
+            pages_fail(&target.pages, STATUS_NOT_CACHED);
+        }
+        string_change(&target, at, bytes_of(m.result, m.size));
+        mem_free(m.result);
+    }
+    mem_free(stored);
+    return string_end_integer(call, &target, (int64_t)sizes->longest);
 }
 
 static enum command_result bitop_run(struct command_call *call)
@@ -527,6 +611,9 @@ static enum command_result bitop_run(struct command_call *call)
         return command_failf(call,
                              "ERR strings of more than %u bytes in one BITOP",
                              LIMIT_BITOP_BYTES);
+    }
+    if (sizes.longest > LIMIT_VALUE_BYTES) {
+        return bitop_store_sparse(call, op, &sizes);
     }
     if (!budget_allows_held(call->view, sizes.longest)) {
         return COMMAND_NOT_CACHED;

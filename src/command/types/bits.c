@@ -1,17 +1,24 @@
 #include "command/types/bits.h"
 
 #include "base/assert.h"
+#include "base/level.h"
 #include "command/argument.h"
 
-static bool is_a_place(int64_t offset)
+uint64_t bits_max(unsigned level)
 {
-    return offset >= 0 && (uint64_t)offset < BITS_MAX;
+    uint64_t bytes = level >= LEVEL_SPARSE_STRINGS ? LIMIT_BITMAP_BYTES : LIMIT_VALUE_BYTES;
+    return bytes * BITS_PER_BYTE;
+}
+
+static bool is_a_place(const struct command_call *call, int64_t offset)
+{
+    return offset >= 0 && (uint64_t)offset < bits_max(call->level);
 }
 
 bool bits_parse_offset(struct command_call *call, struct bytes text, uint64_t *out_offset)
 {
     int64_t offset = 0;
-    if (!bytes_to_i64(text, &offset) || !is_a_place(offset)) {
+    if (!bytes_to_i64(text, &offset) || !is_a_place(call, offset)) {
         return argument_refuse(call, BITS_OFFSET_ERROR);
     }
     *out_offset = (uint64_t)offset;
@@ -29,7 +36,8 @@ bool bits_parse_field_offset(struct command_call *call,
     int64_t field = 0;
     struct bytes number = bytes_from(text, 1);
     /* Checking `field` first keeps the product from overflowing. */
-    if (!bytes_to_i64(number, &field) || !is_a_place(field) || !is_a_place(field * width_bits)) {
+    if (!bytes_to_i64(number, &field) || !is_a_place(call, field) ||
+        !is_a_place(call, field * width_bits)) {
         return argument_refuse(call, BITS_OFFSET_ERROR);
     }
     *out_offset = (uint64_t)field * width_bits;

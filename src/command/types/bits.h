@@ -11,8 +11,8 @@
 #define BITS_PER_BYTE 8u
 #define BITS_OFFSET_ERROR "ERR bit offset is not an integer or out of range"
 
-/* The longest allowed string has this many bits. */
-#define BITS_MAX ((uint64_t)LIMIT_VALUE_BYTES * BITS_PER_BYTE)
+/* Returns how many bits the longest string has at this level. */
+uint64_t bits_max(unsigned level);
 
 /* Parses a bit offset. On error, writes the reply and returns false. */
 bool bits_parse_offset(struct command_call *call, struct bytes text, uint64_t *out_offset);

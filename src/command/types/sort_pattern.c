@@ -81,6 +81,10 @@ static enum status read_value(struct sort_patterns *p, struct bytes field, struc
         object.type != (field.size > 0 ? OBJECT_TYPE_HASH : OBJECT_TYPE_STRING)) {
         return status != STATUS_OK ? status : STATUS_NOT_FOUND;
     }
+    if (object.type == OBJECT_TYPE_STRING && string_size_of(&object) > LIMIT_VALUE_BYTES) {
+        pages_fail(&p->table->tree->pages, STATUS_TOO_MUCH_WORK);
+        return STATUS_TOO_MUCH_WORK;
+    }
     if (p->call->recency != NULL && recency_admits(p->call->recency, false)) {
         recency_note(p->call->recency, p->call->database, key, false);
     }

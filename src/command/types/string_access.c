@@ -26,20 +26,50 @@ static bool take(struct command_call *call,
     return string_is_ok(out_string);
 }
 
+static bool can_be_whole(struct command_call *call,
+                         const struct string *string,
+                         enum command_result *out_stop)
+{
+    if (string_is_sparse(string)) {
+        *out_stop = command_fail(call, STRING_NOT_WHOLE);
+    }
+    return !string_is_sparse(string);
+}
+
 bool string_get(struct command_call *call,
                 struct bytes key,
                 struct string *out_string,
                 enum command_result *out_stop)
 {
-    struct object object;
-    enum status s = view_get(call->view, key, &object);
-    return take(call, s, key, &object, out_string, out_stop);
+    return string_get_in_parts(call, key, out_string, out_stop) &&
+           can_be_whole(call, out_string, out_stop);
 }
 
 bool string_look_up(struct command_call *call,
                     struct bytes key,
                     struct string *out_string,
                     enum command_result *out_stop)
+{
+    struct object object;
+    enum status s = command_look_up(call, key, &object);
+    return take(call, s, key, &object, out_string, out_stop) &&
+           can_be_whole(call, out_string, out_stop);
+}
+
+bool string_get_in_parts(struct command_call *call,
+                         struct bytes key,
+                         struct string *out_string,
+                         enum command_result *out_stop)
+{
+    struct object object;
+    enum status s = view_get(call->view, key, &object);
+    return take(call, s, key, &object, out_string, out_stop);
+}
+
+bool string_look_up_in_parts(struct command_call *call,
+                             struct bytes key,
+                             struct string *out_string,
+                             enum command_result *out_stop)
 {
     struct object object;
     enum status s = command_look_up(call, key, &object);

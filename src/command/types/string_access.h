@@ -12,11 +12,13 @@
 
 #define STRING_WRONG_TYPE "WRONGTYPE Operation against a key holding the wrong kind of value"
 #define STRING_TOO_LONG "ERR string exceeds maximum allowed size (proto-max-bulk-len)"
+#define STRING_NOT_WHOLE STRING_TOO_LONG "; read such a bitmap in parts, with GETRANGE"
 
 /*
  * Reads a key that must be a string or absent. The value is borrowed as with view_get. On false,
  * the handler must return *out_stop at once: COMMAND_NOT_CACHED if the row is not cached, or
- * COMMAND_ERROR if the key has another type and WRONGTYPE has been written.
+ * COMMAND_ERROR if the key has another type or is too long to be handled whole, and the error has
+ * been written.
  */
 bool string_get(struct command_call *call,
                 struct bytes key,
@@ -28,6 +30,16 @@ bool string_look_up(struct command_call *call,
                     struct bytes key,
                     struct string *out_string,
                     enum command_result *out_stop);
+
+/* These two work like the two above, but also take a sparse string. */
+bool string_get_in_parts(struct command_call *call,
+                         struct bytes key,
+                         struct string *out_string,
+                         enum command_result *out_stop);
+bool string_look_up_in_parts(struct command_call *call,
+                             struct bytes key,
+                             struct string *out_string,
+                             enum command_result *out_stop);
 
 /* Saves the string if it has changed and not failed, closes it, and returns the handler's result.
  */

@@ -77,6 +77,12 @@ const struct command command_table_string_range[] = {
     {.name = NULL},
 };
 
+/* Only bit commands make a string too long for GET, so that nobody gets there by appending. */
+static size_t size_max_of(const struct string *string)
+{
+    return string_is_sparse(string) ? LIMIT_BITMAP_BYTES : LIMIT_VALUE_BYTES;
+}
+
 /* Overwrites the value with `part` at offset, stores it, and replies with the new length. */
 static enum command_result put_part(struct command_call *call,
                                     struct string *string,
@@ -93,12 +99,12 @@ static enum command_result append_run(struct command_call *call)
 {
     struct string string;
     enum command_result stop;
-    if (!string_get(call, call->args[1], &string, &stop)) {
+    if (!string_get_in_parts(call, call->args[1], &string, &stop)) {
         return stop;
     }
     struct bytes tail = call->args[2];
     size_t old_size = string.size;
-    if (old_size + tail.size > LIMIT_VALUE_BYTES) {
+    if (old_size + tail.size > size_max_of(&string)) {
         return command_fail(call, STRING_TOO_LONG);
     }
     return put_part(call, &string, old_size, tail);
@@ -108,7 +114,7 @@ static enum command_result strlen_run(struct command_call *call)
 {
     struct string string;
     enum command_result stop;
-    if (!string_look_up(call, call->args[1], &string, &stop)) {
+    if (!string_look_up_in_parts(call, call->args[1], &string, &stop)) {
         return stop;
     }
     return command_integer(call, (int64_t)string.size);
@@ -125,12 +131,15 @@ static enum command_result getrange_run(struct command_call *call)
     }
     struct string string;
     enum command_result stop;
-    if (!string_look_up(call, call->args[1], &string, &stop)) {
+    if (!string_look_up_in_parts(call, call->args[1], &string, &stop)) {
         return stop;
     }
     bool is_any = !string_range_is_reversed(&range) && string_range_clamp(&range, string.size);
     size_t offset = is_any ? (size_t)range.first : 0;
     size_t size = is_any ? (size_t)(range.last - range.first) + 1 : 0;
+    if (size > LIMIT_VALUE_BYTES) {
+        return command_fail(call, STRING_NOT_WHOLE);
+    }
     return string_write_part(call, &string, offset, size) ? COMMAND_DONE : COMMAND_NOT_CACHED;
 }
 
@@ -147,14 +156,14 @@ static enum command_result setrange_run(struct command_call *call)
     }
     struct string string;
     enum command_result stop;
-    if (!string_get(call, call->args[1], &string, &stop)) {
+    if (!string_get_in_parts(call, call->args[1], &string, &stop)) {
         return stop;
     }
     struct bytes part = call->args[3];
     if (part.size == 0) { /* nothing changes, however large the offset */
         return command_integer(call, (int64_t)string.size);
     }
-    if (part.size > LIMIT_VALUE_BYTES || offset > (int64_t)(LIMIT_VALUE_BYTES - part.size)) {
+    if (part.size > LIMIT_VALUE_BYTES || offset > (int64_t)(size_max_of(&string) - part.size)) {
         return command_fail(call, STRING_TOO_LONG);
     }
     return put_part(call, &string, (size_t)offset, part);

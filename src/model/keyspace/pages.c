@@ -6,6 +6,8 @@
 #include "model/keyspace/budget.h"
 
 #define NUMBER_BYTES 4u
+/* This is the work of copying a page of a string in order to change it. */
+#define WORK_COPIED_PAGE (8u * KIB)
 /* A leaf has about this size after a split. A prefetch beyond a smaller page does no harm. */
 #define WARMED_BYTES (LIMIT_PAGE_BYTES / 2)
 
@@ -210,6 +212,26 @@ void pages_set(struct pages *p, uint32_t number, struct blob *page)
 bool pages_is_own(const struct pages *p, uint32_t number, const struct blob *page)
 {
     return page->refs == 2 && find_changed(p, number) == page;
+}
+
+void pages_overwrite(struct pages *p,
+                     uint32_t number,
+                     struct blob *old,
+                     size_t offset,
+                     struct bytes piece)
+{
+    size_t end = offset + piece.size;
+    if (old != NULL && old->size >= end && pages_is_own(p, number, old)) {
+        memcpy(old->data + offset, piece.data, piece.size);
+    } else if (old != NULL && pages_spend(p, WORK_COPIED_PAGE)) {
+        size_t old_size = old->size;
+        struct blob *page = blob_create(MAX(old_size, end));
+        memcpy(page->data, blob_bytes(old).data, old_size);
+        memset(page->data + old_size, 0, page->size - old_size);
+        memcpy(page->data + offset, piece.data, piece.size);
+        pages_set(p, number, page);
+    }
+    blob_unref(old);
 }
 
 static void save_page(struct pages *p, uint32_t number, struct blob *page)

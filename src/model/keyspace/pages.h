@@ -78,6 +78,15 @@ uint64_t pages_sample(struct pages *p, uint64_t most, uint64_t bytes_max);
 uint32_t pages_add(struct pages *p);
 /* Replaces a page and takes over the reference. */
 void pages_set(struct pages *p, uint32_t number, struct blob *page);
+/*
+ * Puts bytes into a page that reads as padded with zeros. It takes over the reference to `old`,
+ * which is that page as it is now, or NULL after a failure.
+ */
+void pages_overwrite(struct pages *p,
+                     uint32_t number,
+                     struct blob *old,
+                     size_t offset,
+                     struct bytes piece);
 /* Returns true if only the handle and the caller refer to the page, so it may be edited in place.
  */
 bool pages_is_own(const struct pages *p, uint32_t number, const struct blob *page);

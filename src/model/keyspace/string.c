@@ -9,6 +9,10 @@ _Static_assert(LIMIT_VALUE_BYTES <= LIMIT_CHANGED_PAGES_BYTES &&
                    STRING_PAGE_BYTES >= LIMIT_PAGE_BYTES,
                "a command may change all pages of a string");
 
+_Static_assert(SPARSE_DIRECTORIES *SPARSE_DIRECTORY_ENTRIES *STRING_PAGE_BYTES ==
+                   LIMIT_BITMAP_BYTES,
+               "the directories cover the longest string");
+
 static const uint8_t zeros[STRING_PAGE_BYTES];
 
 static uint32_t page_of(size_t offset)
@@ -33,7 +37,21 @@ size_t string_size_of(const struct object *object)
     if (!object_has_pages(object)) {
         return object->value.size;
     }
-    return object->value.size == LENGTH_BYTES ? get_u32_le(object->value.data) : 0;
+    bool has_length =
+        object->value.size == LENGTH_BYTES || object->value.size == SPARSE_VALUE_BYTES;
+    return has_length ? get_u32_le(object->value.data) : 0;
+}
+
+bool string_has_sound_row(const struct object *object, struct sparse *out_sparse)
+{
+    size_t size = string_size_of(object);
+    if (!object_has_pages(object)) {
+        return size <= LIMIT_VALUE_BYTES;
+    }
+    if (size > LIMIT_VALUE_BYTES) {
+        return sparse_decode(object, out_sparse);
+    }
+    return object->value.size == LENGTH_BYTES && page_count(size) == object->extent.count;
 }
 
 void string_open(struct string *s, struct view *view, struct bytes key, const struct object *object)
@@ -45,8 +63,7 @@ void string_open(struct string *s, struct view *view, struct bytes key, const st
     s->copy = NULL;
     struct extent extent = s->object.extent;
     pages_open(&s->pages, view, key, &extent);
-    if (!string_is_flat(s) &&
-        (s->size > LIMIT_VALUE_BYTES || page_count(s->size) != s->pages.extent.count)) {
+    if (!string_is_flat(s) && !string_has_sound_row(&s->object, &s->sparse)) {
         pages_damaged(&s->pages);
     }
 }
@@ -64,11 +81,22 @@ bool string_expect(struct string *s, size_t size)
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
-/* Works like pages_get_towards, and checks the page's size. */
-static struct blob *get_page(struct string *s, uint32_t number, uint32_t last)
+/* Returns where page n of the string is in the extent, or SPARSE_HOLE. */
+static uint32_t find_page(struct string *s, uint32_t n, uint32_t last)
 {
+    return string_is_sparse(s) ? sparse_find(&s->sparse, &s->pages, n, last) : n;
+}
+
+/* Works like pages_get_towards for page n of the string, and checks the page's size. */
+static struct blob *get_page(struct string *s, uint32_t n, uint32_t number, uint32_t last)
+{
+    size_t size_max = piece_size((size_t)n * STRING_PAGE_BYTES, s->size);
+    if (string_is_sparse(s)) {
+        size_max = STRING_PAGE_BYTES;
+        last = n < s->sparse.dense_count ? MIN(last, s->sparse.dense_count - 1) : number;
+    }
     struct blob *page = pages_get_towards(&s->pages, number, last);
-    if (page != NULL && page->size > piece_size((size_t)number * STRING_PAGE_BYTES, s->size)) {
+    if (page != NULL && page->size > size_max) {
         pages_damaged(&s->pages);
         blob_unref(page);
         return NULL;
@@ -76,35 +104,76 @@ static struct blob *get_page(struct string *s, uint32_t number, uint32_t last)
     return page;
 }
 
+struct visit {
+    string_piece_fn fn;
+    void *ctx;
+    size_t end;
+    bool skips_holes;
+};
+
 /* Visits the stored bytes of one page and then its padding. Returns false to end the visit. */
-static bool visit_page(struct string *s, size_t at, size_t end, string_piece_fn fn, void *ctx)
+static bool visit_page(struct string *s, size_t at, const struct visit *v)
 {
-    struct blob *page = get_page(s, page_of(at), page_of(end - 1));
-    if (page == NULL) {
+    size_t from = at % STRING_PAGE_BYTES;
+    size_t size = piece_size(at, v->end);
+    size_t stored = 0;
+    uint32_t number = find_page(s, page_of(at), page_of(v->end - 1));
+    if (!pages_spend(&s->pages, size)) {
         return false;
     }
-    size_t from = at % STRING_PAGE_BYTES;
-    size_t size = piece_size(at, end);
-    size_t stored = page->size > from ? page->size - from : 0;
-    stored = MIN(stored, size);
-    bool goes_on = stored == 0 || fn(ctx, at, bytes_of(blob_bytes(page).data + from, stored));
-    blob_unref(page);
-    return goes_on && (stored == size || fn(ctx, at + stored, bytes_of(zeros, size - stored)));
+    if (number != SPARSE_HOLE) {
+        struct blob *page = get_page(s, page_of(at), number, page_of(v->end - 1));
+        if (page == NULL) {
+            return false;
+        }
+        stored = MIN(page->size > from ? page->size - from : 0, size);
+        bool goes_on =
+            stored == 0 || v->fn(v->ctx, at, bytes_of(blob_bytes(page).data + from, stored));
+        blob_unref(page);
+        if (!goes_on) {
+            return false;
+        }
+    }
+    return stored == size || v->skips_holes ||
+           v->fn(v->ctx, at + stored, bytes_of(zeros, size - stored));
+}
+
+/* Returns the offset at which the visit goes on. */
+static size_t skip_holes(struct string *s, size_t at, const struct visit *v)
+{
+    if (!v->skips_holes || !string_is_sparse(s) || at >= v->end) {
+        return at;
+    }
+    uint32_t n = sparse_next(&s->sparse, &s->pages, page_of(at), page_of(v->end - 1));
+    return MAX(at, (size_t)n * STRING_PAGE_BYTES);
+}
+
+static void visit(struct string *s, size_t offset, const struct visit *v)
+{
+    bool goes_on = string_is_ok(s);
+    ensure(!goes_on || v->end <= s->size);
+    for (size_t at = offset; goes_on && (at = skip_holes(s, at, v)) < v->end;
+         at += piece_size(at, v->end)) {
+        size_t size = piece_size(at, v->end);
+        goes_on = string_is_flat(s)
+                      ? pages_spend(&s->pages, size) &&
+                            v->fn(v->ctx, at, bytes_of(s->object.value.data + at, size))
+                      : visit_page(s, at, v);
+    }
 }
 
 void string_visit(struct string *s, size_t offset, size_t size, string_piece_fn fn, void *ctx)
 {
-    size_t end = offset + size;
-    bool goes_on = string_is_ok(s);
-    ensure(!goes_on || end <= s->size);
-    for (size_t at = offset; goes_on && at < end; at += piece_size(at, end)) {
-        if (!pages_spend(&s->pages, piece_size(at, end))) {
-            return;
-        }
-        goes_on = string_is_flat(s)
-                      ? fn(ctx, at, bytes_of(s->object.value.data + at, piece_size(at, end)))
-                      : visit_page(s, at, end, fn, ctx);
-    }
+    visit(s, offset, &(struct visit){fn, ctx, offset + size, .skips_holes = false});
+}
+
+void string_visit_stored(struct string *s,
+                         size_t offset,
+                         size_t size,
+                         string_piece_fn fn,
+                         void *ctx)
+{
+    visit(s, offset, &(struct visit){fn, ctx, offset + size, .skips_holes = true});
 }
 
 static bool copy_piece(void *ctx, size_t offset, struct bytes piece)
@@ -136,38 +205,34 @@ static struct bytes make_copy(struct string *s, size_t size)
 
 struct bytes string_whole(struct string *s)
 {
+    ensure(!string_is_sparse(s) || !string_is_ok(s));
     return string_is_flat(s) && string_is_ok(s) ? s->object.value : make_copy(s, s->size);
 }
 
 /* ---- changing -------------------------------------------------------------------------------- */
 
-static struct blob *page_from(struct bytes piece)
+static bool has_only_zeros(struct bytes piece)
 {
-    return memcmp(piece.data, zeros, piece.size) == 0 ? blob_create(0) : blob_copy(piece);
+    return memcmp(piece.data, zeros, piece.size) == 0;
 }
 
 /* Overwrites bytes within one page. A page that is covered to its end need not be read. */
 static void change_page(struct string *s, size_t at, struct bytes piece)
 {
     size_t from = at % STRING_PAGE_BYTES;
-    size_t end = from + piece.size;
-    uint32_t number = page_of(at);
-    if (from == 0 && piece.size == piece_size(at, s->size)) {
-        pages_set(&s->pages, number, page_from(piece));
+    uint32_t n = page_of(at);
+    uint32_t number = find_page(s, n, n);
+    if (number == SPARSE_HOLE && string_is_ok(s) && !has_only_zeros(piece)) {
+        number = sparse_add(&s->sparse, &s->pages, n);
+    }
+    if (number == SPARSE_HOLE || !string_is_ok(s)) {
         return;
     }
-    struct blob *old = get_page(s, number, number);
-    if (old != NULL && old->size >= end && pages_is_own(&s->pages, number, old)) {
-        memcpy(old->data + from, piece.data, piece.size);
-    } else if (old != NULL && pages_spend(&s->pages, STRING_PAGE_BYTES)) {
-        size_t old_size = old->size;
-        struct blob *page = blob_create(MAX(old_size, end));
-        memcpy(page->data, blob_bytes(old).data, old_size);
-        memset(page->data + old_size, 0, page->size - old_size);
-        memcpy(page->data + from, piece.data, piece.size);
-        pages_set(&s->pages, number, page);
+    if (from == 0 && piece.size == piece_size(at, s->size)) {
+        pages_set(&s->pages, number, has_only_zeros(piece) ? blob_create(0) : blob_copy(piece));
+    } else {
+        pages_overwrite(&s->pages, number, get_page(s, n, number, n), from, piece);
     }
-    blob_unref(old);
 }
 
 /* Works like string_change when s->size is the new size already. */
@@ -176,7 +241,7 @@ static void change_pages(struct string *s, size_t offset, struct bytes part)
     struct pages *p = &s->pages;
     size_t end = offset + part.size;
     (void)string_expect(s, part.size);
-    while (string_is_ok(s) && p->extent.count < page_count(s->size)) {
+    while (string_is_ok(s) && !string_is_sparse(s) && p->extent.count < page_count(s->size)) {
         pages_set(p, pages_add(p), blob_create(0));
     }
     for (size_t at = offset; at < end && pages_spend(p, piece_size(at, end));
@@ -198,7 +263,7 @@ void string_change(struct string *s, size_t offset, struct bytes part)
     if (!string_is_ok(s)) {
         return;
     }
-    ensure(size <= LIMIT_VALUE_BYTES);
+    ensure(size <= (view_has_pages(s->pages.view) ? LIMIT_BITMAP_BYTES : LIMIT_VALUE_BYTES));
     s->is_changed = true;
     if (string_is_flat(s) && (size <= STRING_EDITED_FLAT_BYTES || !view_has_pages(s->pages.view))) {
         if (s->copy == NULL || size > s->size) {
@@ -213,17 +278,23 @@ void string_change(struct string *s, size_t offset, struct bytes part)
     if (string_is_flat(s)) {
         string_split(s);
     }
+    if (size > LIMIT_VALUE_BYTES && !string_is_sparse(s)) {
+        sparse_begin(&s->sparse, &s->pages);
+    }
     s->size = size;
     change_pages(s, offset, part);
 }
 
 void string_save(struct string *s)
 {
-    uint8_t length[LENGTH_BYTES];
+    uint8_t value[SPARSE_VALUE_BYTES];
     struct object object = s->object;
-    if (!string_is_flat(s)) {
-        put_u32_le(length, (uint32_t)s->size);
-        object.value = bytes_of(length, sizeof length);
+    if (string_is_sparse(s)) {
+        sparse_encode(&s->sparse, s->size, value);
+        object.value = bytes_of(value, SPARSE_VALUE_BYTES);
+    } else if (!string_is_flat(s)) {
+        put_u32_le(value, (uint32_t)s->size);
+        object.value = bytes_of(value, LENGTH_BYTES);
     }
     pages_save(&s->pages, &object);
 }

@@ -1,14 +1,15 @@
 /*
  * A string is *flat*, with its bytes in the object's row, or it has pages. Page n then holds the
  * bytes from n * STRING_PAGE_BYTES on, and the object's value is the length as a little-endian u32.
- * A short or empty page reads as padded with zeros, so a sparse bitmap takes little room.
+ * A short or empty page reads as padded with zeros, so a sparse bitmap takes little room. Beyond
+ * LIMIT_VALUE_BYTES a string has the form of sparse.h, and is never handled whole.
  *
  * As in pages.h, changes stay in the handle until they are saved, and the first failure sticks.
  */
 #ifndef KEYSPACE_STRING_H
 #define KEYSPACE_STRING_H
 
-#include "model/keyspace/pages.h"
+#include "model/keyspace/sparse.h"
 
 /* These sizes decide which rows are written, so they are part of LEVEL_PAGES. */
 #define STRING_PAGE_BYTES (8u * KIB)
@@ -26,10 +27,13 @@ struct string {
     bool is_changed;
     /* private */
     uint8_t *copy; /* all bytes, once a flat string has changed or string_whole has joined pages */
+    struct sparse sparse; /* is set only if string_is_sparse */
 };
 
 /* Returns the length of a string in either form. */
 size_t string_size_of(const struct object *object);
+/* Checks that the length and the pages agree. It sets out_sparse if the string is sparse. */
+bool string_has_sound_row(const struct object *object, struct sparse *out_sparse);
 /* Returns true if the object is a flat string that is too long to be written as one row. */
 bool string_needs_pages(const struct view *view, const struct object *object);
 /*
@@ -56,6 +60,11 @@ static inline bool string_is_flat(const struct string *s)
     return s->pages.extent.count == 0;
 }
 
+static inline bool string_is_sparse(const struct string *s)
+{
+    return s->size > LIMIT_VALUE_BYTES;
+}
+
 /*
  * Announces work on this many bytes. If they are too many for one step, the command stops now,
  * before it has allocated and copied in vain. Returns string_is_ok.
@@ -67,14 +76,24 @@ bool string_expect(struct string *s, size_t size);
 typedef bool (*string_piece_fn)(void *ctx, size_t offset, struct bytes piece);
 /* Visits a range within the string in order, and spends a unit of work for each byte. */
 void string_visit(struct string *s, size_t offset, size_t size, string_piece_fn fn, void *ctx);
+/* Works like string_visit, but may leave out pieces that have only zeros. */
+void string_visit_stored(struct string *s,
+                         size_t offset,
+                         size_t size,
+                         string_piece_fn fn,
+                         void *ctx);
 /* Copies a range within the string. After a failure, a part of out_bytes is left as it was. */
 void string_read(struct string *s, size_t offset, size_t size, uint8_t *out_bytes);
-/* Returns all bytes, which are valid until the next call on the handle, or none after a failure. */
+/*
+ * Returns all bytes, which are valid until the next call on the handle, or none after a failure.
+ * The string must not be sparse.
+ */
 struct bytes string_whole(struct string *s);
 
 /*
  * Overwrites the bytes at offset. The string first grows with zeros to offset + part.size, which
- * must not exceed LIMIT_VALUE_BYTES, even if the part is empty.
+ * must not exceed LIMIT_BITMAP_BYTES, even if the part is empty. Only from LEVEL_SPARSE_STRINGS on
+ * may it exceed LIMIT_VALUE_BYTES.
  */
 void string_change(struct string *s, size_t offset, struct bytes part);
 /* Moves the bytes of a flat string into pages. */

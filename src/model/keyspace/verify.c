@@ -80,21 +80,32 @@ void verifier_open(struct verifier *v, struct execution *execution, const struct
     v->view = (struct view){.ops = &ops, .execution = execution};
     v->object = object;
     if (object->type == OBJECT_TYPE_STRING) {
-        size_t size = string_size_of(object);
-        size_t pages = (size + STRING_PAGE_BYTES - 1) / STRING_PAGE_BYTES;
-        v->is_damaged |=
-            size > LIMIT_VALUE_BYTES || (object_has_pages(object) && object->extent.count != pages);
+        struct sparse sparse;
+        v->is_damaged |= !string_has_sound_row(object, &sparse);
     } else {
         tree_open(&v->tree, &v->view, (struct bytes){0}, object);
         verify_root(v);
     }
 }
 
+static bool is_page_of_string(const struct object *object, uint32_t number, struct bytes page)
+{
+    size_t size = string_size_of(object);
+    struct sparse sparse;
+    if (page.size > STRING_PAGE_BYTES) {
+        return false;
+    }
+    if (size <= LIMIT_VALUE_BYTES) {
+        return (uint64_t)number * STRING_PAGE_BYTES + page.size <= size;
+    }
+    return sparse_decode(object, &sparse) &&
+           sparse_verify_page(&sparse, object->extent.count, number, page);
+}
+
 void verifier_page(struct verifier *v, uint32_t number, struct bytes page)
 {
     if (v->object->type == OBJECT_TYPE_STRING) {
-        uint64_t end = (uint64_t)number * STRING_PAGE_BYTES + page.size;
-        v->is_damaged |= page.size > STRING_PAGE_BYTES || end > string_size_of(v->object);
+        v->is_damaged |= !is_page_of_string(v->object, number, page);
     } else if (page.size == TREE_FREE_PAGE_BYTES) {
         v->balance += unused_hash(get_u32_le(page.data)) - unused_hash(number);
     } else if (block_is_valid(page)) {

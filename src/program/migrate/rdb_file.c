@@ -14,6 +14,7 @@
 #include <stdio.h>
 
 #include "base/crc.h"
+#include "model/keyspace/string.h"
 #include "program/migrate/inspect.h"
 #include "program/migrate/opcodes.h"
 
@@ -128,7 +129,7 @@ void rdb_file_open(struct rdb_file *f, struct bytes bytes)
     *f = (struct rdb_file){.bytes = bytes};
     f->in = rdb_input_of(&f->view, &(struct rdb_value){.bytes = bytes, .is_of_file = true});
     buf_init(&f->key, LIMIT_VALUE_BYTES);
-    buf_init(&f->text, LIMIT_VALUE_BYTES);
+    buf_init(&f->text, LIMIT_BITMAP_BYTES);
     f->version = version_of(decode_bytes(&f->in.left, MAGIC_BYTES));
     if (f->version == 0) {
         fail(f, name_other_format(bytes));
@@ -218,6 +219,37 @@ static struct bytes take_string(struct rdb_file *f, struct buf *scratch)
     return string;
 }
 
+struct bytes rdb_next_bitmap_page(struct bytes text, size_t *inout_offset)
+{
+    static const uint8_t zeros[STRING_PAGE_BYTES];
+    for (; *inout_offset < text.size; *inout_offset += sizeof zeros) {
+        size_t size = MIN(text.size - *inout_offset, sizeof zeros);
+        if (memcmp(text.data + *inout_offset, zeros, size) != 0) {
+            return bytes_of(text.data + *inout_offset, size);
+        }
+    }
+    return (struct bytes){0};
+}
+
+static void take_value_of_string(struct rdb_file *f, struct rdb_item *item)
+{
+    struct rdb_input *in = &f->in;
+    struct bytes text;
+    enum rdb_verdict verdict =
+        rdb_take_string_up_to(in->view, &in->left, &f->text, LIMIT_BITMAP_BYTES, &text);
+    (void)rdb_input_judge(in, verdict);
+    if (verdict == RDB_TOO_LARGE && item->obstacle == NULL) {
+        item->obstacle = "it is a string of more than 512 MiB";
+    }
+    item->text = verdict == RDB_GOOD ? text : (struct bytes){0};
+    in->unpacked_bytes += item->text.size;
+    item->estimate.bytes = rdb_item_is_bitmap(item) ? STRING_FLAT_BYTES : item->text.size;
+    for (size_t at = 0; rdb_item_is_bitmap(item) && rdb_next_bitmap_page(text, &at).size > 0;
+         at += STRING_PAGE_BYTES) {
+        item->estimate.bytes += STRING_PAGE_BYTES;
+    }
+}
+
 static void skip_module_fields(struct rdb_file *f)
 {
     for (uint64_t field; is_good(f) && (field = take_count(f)) != MODULE_END;) {
@@ -279,8 +311,7 @@ static bool walk_value(struct rdb_file *f, struct rdb_item *item)
         f->in = inspect_stream(f, item);
     } else if (item->value.type == RDB_TYPE_STRING) {
         item->type = OBJECT_TYPE_STRING;
-        item->text = take_string(f, &f->text);
-        item->estimate.bytes = item->text.size;
+        take_value_of_string(f, item);
     } else if (item->value.type == RDB_TYPE_MODULE_2) {
         item->obstacle = skip_module(f, "it is a value");
     } else if (item->value.type == TYPE_ARRAY && f->version < RDB_VALKEY_VERSION_FIRST) {

@@ -65,4 +65,13 @@ uint64_t rdb_file_verify(struct rdb_file *f);
 /* Notes how far a reader of one of its values has come. */
 void rdb_file_pass(struct rdb_file *f, const struct rdb_input *in);
 
+/* A string that is too long for SET is stored as bit commands would have made it. */
+static inline bool rdb_item_is_bitmap(const struct rdb_item *item)
+{
+    return item->type == OBJECT_TYPE_STRING && item->text.size > LIMIT_VALUE_BYTES;
+}
+
+/* Moves the offset to the next page that has bits and returns that, or else no bytes. */
+struct bytes rdb_next_bitmap_page(struct bytes text, size_t *inout_offset);
+
 #endif

@@ -1,6 +1,7 @@
 #include "program/migrate/recreate.h"
 
 #include <inttypes.h>
+#include <limits.h>
 
 #include "base/crc.h"
 
@@ -277,10 +278,25 @@ bool recreate_check_memory(struct rdb_item *item, const struct preflight_limits 
     uint64_t element = item->largest + (item->type == OBJECT_TYPE_STREAM ? item->key.size : 0);
     if (element > limits->element_bytes) {
         item->obstacle = "an element is too large " MEMORY_HINT;
-    } else if (item->text.size + BATCH_MEMORY_BYTES > limits->request_bytes) {
+    } else if (!rdb_item_is_bitmap(item) &&
+               item->text.size + BATCH_MEMORY_BYTES > limits->request_bytes) {
         item->obstacle = "its value is too large " MEMORY_HINT;
     }
     return item->obstacle == NULL;
+}
+
+static void add_bitmap(struct making *m)
+{
+    struct bytes text = m->item->text;
+    struct bytes page;
+    begin(m, "SETBIT");
+    batch_add_words(m->batch, "%" PRIu64 " 0", (uint64_t)text.size * CHAR_BIT - 1);
+    for (size_t at = 0; !m->is_stopped && (page = rdb_next_bitmap_page(text, &at)).size > 0;
+         at += page.size) {
+        begin(m, "SETRANGE");
+        batch_add_words(m->batch, "%zu", at);
+        batch_add(m->batch, page);
+    }
 }
 
 bool recreate_key(const struct recreation *r, const struct rdb_item *item)
@@ -296,7 +312,9 @@ bool recreate_key(const struct recreation *r, const struct rdb_item *item)
     /* Restoring an empty string fails if the key exists, which the later commands would not. */
     restore(&m, &(struct rdb_value){.bytes = bytes_of("", 1), .version = RDB_VERSION}, 0);
     begin(&m, "DEL");
-    if (item->type == OBJECT_TYPE_STRING) {
+    if (rdb_item_is_bitmap(item)) {
+        add_bitmap(&m);
+    } else if (item->type == OBJECT_TYPE_STRING) {
         begin(&m, "SET");
         batch_add(r->batch, item->text);
     } else if (item->type == OBJECT_TYPE_STREAM) {

@@ -10,6 +10,7 @@
 #define ODD_KEY " \1"
 #define ALWAYS 0u
 #define FOR_PIECES UINT32_MAX
+#define FOR_BITMAPS (1u << 31)
 #define FOR(type) (1u << OBJECT_TYPE_##type)
 
 /* These are the commands of target.c, survey.c and recreate.c. They are queued, and never run. */
@@ -27,6 +28,8 @@ static const struct {
     {"DOUGONG LOAD STATE", ALWAYS},
     {"DEL" KEY, FOR_PIECES},
     {"PEXPIREAT" KEY " 0", FOR_PIECES},
+    {"SETBIT" KEY " 0 0", FOR_BITMAPS},
+    {"SETRANGE" KEY " 0 0", FOR_BITMAPS},
     {"RPUSH" KEY " 0", FOR(LIST)},
     {"SADD" KEY " 0", FOR(SET)},
     {"ZADD" KEY " 0 0", FOR(ZSET)},
@@ -80,6 +83,7 @@ void rights_check_begin(struct rights_check *c)
 void rights_check_key(struct rights_check *c, const struct rdb_item *item)
 {
     c->needs |= recreate_is_whole(item, RECREATE_WHOLE_WEIGHT) ? 0 : 1u << item->type;
+    c->needs |= rdb_item_is_bitmap(item) ? FOR_BITMAPS : 0;
     if (c->tries_keys) {
         batch_begin(&c->keys, 0, "SET");
         batch_add_all(&c->keys, (struct bytes[]){item->key, bytes_of_text("0")}, 2);
