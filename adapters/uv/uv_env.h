@@ -64,6 +64,9 @@ void uv_env_on_signal(struct uv_env *env,
                       void (*signalled)(void *owner, int signal_number),
                       void *owner);
 
+/* Takes over one end of a pair of Unix sockets. The caller must set its events in this turn. */
+struct env_conn *uv_env_adopt(struct uv_env *env, int fd);
+
 /* Calls starved() whenever a connection has to wait at that address for a descriptor (UV-5). */
 void uv_env_on_starved(struct uv_env *env,
                        void (*starved)(void *owner, const char *address),

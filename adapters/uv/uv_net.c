@@ -15,6 +15,7 @@
 #include "base/env/shares.h"
 #include "base/limits.h"
 #include "base/mem.h"
+#include "uv_env.h"
 #include "uv_internal.h"
 
 /* A fleet connects all at once after a restart. Linux lowers this to net.core.somaxconn. */
@@ -489,6 +490,17 @@ static void accept_conn(struct listener *l, int fd, const struct sockaddr_storag
     if (!c->is_closing && !c->is_paused) {
         start_reading(c);
     }
+}
+
+struct env_conn *uv_env_adopt(struct uv_env *env, int fd)
+{
+    struct conn *c = conn_create(env, NULL);
+    c->is_unix = true;
+    c->shown = &c->port;
+    int failed = uv_tcp_open(&c->tcp, fd);
+    ensure(failed == 0);
+    start_reading(c);
+    return &c->port;
 }
 
 /* Without free descriptors the poll would spin. New connections wait in the backlog meanwhile. */

@@ -576,6 +576,8 @@
 #define LIMIT_GROUPS 1024u
 /* Limits the addresses on which a node listens for clients. Redis has the same limit. */
 #define LIMIT_LISTEN_ADDRESSES 16u
+/* Limits the dumps that a node writes at once for `redis-cli --rdb`. A small node writes one. */
+#define LIMIT_DUMPS 4u
 /* Limits the path of a Unix socket. Linux has no room for more. */
 #define LIMIT_SOCKET_PATH_BYTES 107u
 /* Limits the host names that a node looks up at once. */

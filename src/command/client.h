@@ -85,6 +85,8 @@ struct client {
     uint8_t resp;      /* 2 or 3 */
     uint8_t database;
     bool must_close;   /* close after sending the pending replies */
+    bool is_rdb_only;  /* REPLCONF rdb-only 1: SYNC is accepted */
+    bool wants_dump;   /* SYNC: a dump is sent before the connection is closed */
     bool is_silent;    /* CLIENT REPLY OFF: no command gets a reply */
     bool is_skipping;  /* CLIENT REPLY SKIP: the current command gets no reply */
     bool will_skip;    /* CLIENT REPLY SKIP: the next command gets no reply */

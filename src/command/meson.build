@@ -54,6 +54,7 @@ command_lib = static_library(
         'admin/login.c',
         'admin/port.c',
         'admin/refused.c',
+        'admin/sync.c',
         'admin/sentinel.c',
         'admin/server.c',
         'admin/settings_table.c',

@@ -9,9 +9,9 @@
 #include "base/version.h"
 #include "model/evict/recency.h"
 #include "node/node_internal.h"
-#include "node/report/key_counts.h"
 #include "node/report/doctor.h"
 #include "node/report/info.h"
+#include "node/report/key_counts.h"
 #include "node/report/readings.h"
 #include "node/zookeeper/ensemble.h"
 #include "ports/sentinel/sentinel.h"
@@ -351,6 +351,7 @@ static enum status start_server(struct node *node, struct error *error)
         .zookeeper.ensemble = &node->ensemble->face,
         .zookeeper.is_plain_closed = node->options.is_zookeeper_plain_closed,
         .siblings = node->options.siblings,
+        .dumper = node->options.dumper,
     };
     node_topology_create(node, &ports);
     struct server_options options = {

@@ -15,8 +15,8 @@
 #include "cluster/identity/rebuild.h"
 #include "gateway/txn/combine/combine.h"
 #include "model/evict/settings.h"
-#include "planning/doctor/health.h"
 #include "node/report/server_figures.h"
+#include "planning/doctor/health.h"
 
 #define NODE_OS_BYTES 256u
 
@@ -94,6 +94,7 @@ struct node_options {
     enum status (*open_ports)(void *ctx, struct node *node, struct tls *tls, struct error *error);
     void *open_ports_ctx;
     struct front_siblings *siblings; /* NULL without a supervisor */
+    struct front_dumper *dumper;     /* may be NULL */
     struct sibling_figures sibling_figures;
     const struct settings *settings; /* those at the start; NULL: the defaults */
     const char *config_file;         /* INFO and CONFIG only show it. It may be NULL. */

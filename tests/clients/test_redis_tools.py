@@ -126,7 +126,11 @@ def test_what_is_refused_says_so(cluster):
     """Of three nodes; one redis-server would do it."""
     if len(cluster.nodes) == 1:
         return
-    for words in (["REPLICAOF", "NO", "ONE"], ["SWAPDB", "0", "1"], ["CLUSTER", "SETSLOT", "1", "STABLE"]):
+    for words in (
+        ["REPLICAOF", "NO", "ONE"],
+        ["SWAPDB", "0", "1"],
+        ["CLUSTER", "SETSLOT", "1", "STABLE"],
+    ):
         said = cli(any_node(cluster, 0), *words)
         check(re.match(r"[A-Z]+ ", said) and len(said) > 20, f"{words[0]} says {said!r}")
     check_eq(cli(any_node(cluster, 0), "PING"), "PONG", "PING afterwards")

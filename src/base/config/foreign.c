@@ -7,7 +7,7 @@ static const struct foreign table[] = {
     {"user aclfile", .is_refused = true,
      .reason = "the cluster stores its users; set a password with requirepass-file, and make "
                "users with ACL SETUSER"},
-    /* The harmless commands do nothing here anyway. */
+    /* The harmless commands do nothing here anyway, or do nothing then (foreign_forbids_dumps). */
     {"rename-command", .is_refused = true,
      .harmless = "bgrewriteaof?* bgsave?* failover?* migrate?* module?* pfdebug?* pfselftest?* "
                  "psync?* replconf?* replicaof?* save?* slaveof?* swapdb?* sync?*",
@@ -133,4 +133,9 @@ const struct foreign *foreign_find(const char *name)
 bool foreign_is_refused(const struct foreign *f, const char *value)
 {
     return f->is_refused && (f->harmless == NULL || !matches_any(f->harmless, value));
+}
+
+bool foreign_forbids_dumps(const char *name, const char *value)
+{
+    return matches_any("rename-command", name) && matches_any("sync?* replconf?*", value);
 }

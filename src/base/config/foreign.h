@@ -15,5 +15,7 @@ struct foreign {
 /* Returns NULL for an unknown name, and for those that the table of CONFIG explains. */
 const struct foreign *foreign_find(const char *name);
 bool foreign_is_refused(const struct foreign *f, const char *value);
+/* Returns true for a directive that takes away a command which `redis-cli --rdb` needs. */
+bool foreign_forbids_dumps(const char *name, const char *value);
 
 #endif

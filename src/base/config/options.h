@@ -75,6 +75,7 @@ struct options {
     const char *nodes;   /* a number, or "auto" */
     uint32_t node_count; /* That number. For "auto" it is 0, and the caller fills it in. */
     bool only_checks;
+    bool forbids_dumps;             /* The file has renamed SYNC or REPLCONF. */
     bool is_zookeeper_plain_closed; /* --port 0 has closed --listen-zookeeper. */
     uint16_t maxmemory_mask;        /* a bit for each of maxmemory_databases */
     const char *log_format;
@@ -82,7 +83,7 @@ struct options {
     struct address_list listen[LISTEN_KIND_COUNT];
     struct listen_socket unix_socket;
     const char *unixsocketperm; /* as typed; it is applied to `unix_socket` */
-    const char *peer; /* --peer as given, or NULL */
+    const char *peer;           /* --peer as given, or NULL */
     struct address_list join;
     const char *host;    /* --host as given, or NULL */
     const char *split;   /* "on", "off", or NULL if not given */

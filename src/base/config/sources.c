@@ -249,6 +249,8 @@ static void take_setting(struct sources *s, const struct directive *d)
         refuse(s, "%s: %s", d->name, why.text);
     } else if (is_refused) {
         sources_refuse_unsupported(s, d->name, f->reason);
+    } else if (foreign_forbids_dumps(d->name, d->value)) {
+        s->options->forbids_dumps = true;
     } else if (f != NULL || status == STATUS_UNSUPPORTED) {
         warn(s, "%s has no effect: %s", d->name, f != NULL ? f->reason : why.text);
     } else {

@@ -4,6 +4,7 @@
  * all, so a client that checks for one sees that it is unavailable.
  */
 #include "base/protocol/resp_writer.h"
+#include "command/admin/sync.h"
 #include "command/command.h"
 #include "command/help.h"
 
@@ -18,9 +19,6 @@ static enum command_result module_list_run(struct command_call *call);
 #define HINT_REPLICAS                                                                              \
     "ERR replicas follow their leaders by themselves here; see DOUGONG NODES and DOUGONG GROUPS; " \
     "'dougong import --follow' copies a running Redis"
-#define HINT_STREAM                                                                                \
-    "ERR this server has no replication stream of Redis; copy keys with SCAN, DUMP and RESTORE, "  \
-    "or all data with 'dougong backup' and 'dougong export'"
 #define HINT_MODULES "ERR modules cannot be loaded into this server"
 /* A standalone Redis gives the same reply. */
 #define HINT_CLUSTER "ERR This instance has cluster support disabled"
@@ -109,9 +107,7 @@ const struct command command_table_refused[] = {
     REFUSED("failover",
             -1,
             "ERR groups elect their leaders by themselves here; see DOUGONG GROUPS"),
-    NO_MULTI_ROW("sync", 1, HINT_STREAM),
-    NO_MULTI_ROW("psync", -3, HINT_STREAM),
-    REFUSED("replconf", -1, HINT_STREAM),
+    NO_MULTI_ROW("psync", -3, SYNC_NO_STREAM),
     REFUSED("swapdb", 3, "ERR databases cannot be swapped: their keys are spread over all groups"),
     {
         .name = "migrate",

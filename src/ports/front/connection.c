@@ -125,6 +125,11 @@ void connection_flush(struct connection *c)
     if (!is_finished(c)) {
         return;
     }
+    if (c->session.client.wants_dump && c->broken == NULL && !c->session.is_cut &&
+        !c->session.server->is_stopping) {
+        connection_serve_dump(c);
+        return;
+    }
     /* Closing has a time limit, so what an I/O thread holds must reach the socket first (UV-15). */
     c->is_sending = c->broken == NULL && !env_conn_write(c->conn, bytes_of_text(""));
     if (!c->is_sending) {
@@ -395,6 +400,7 @@ static void on_close(struct session *session)
     if (c->zk != NULL) {
         zk_client_closed(c->zk);
     }
+    connection_end_dump(c);
     input_clear(&c->input);
     output_clear(&c->output);
     count_memory(c);

@@ -20,6 +20,7 @@ struct connection {
     struct front *front;
     struct env_conn *conn; /* NULL once closed() was called; it is then closing or broken */
     struct broken *broken; /* not NULL if the socket is closed, but the commands go on */
+    struct env_conn *dump; /* the source of the reply to SYNC, or NULL */
     struct zk_client *zk;  /* NULL if the client speaks RESP */
     struct resp_parser parser;
     struct resp_outlined outlined; /* empty except during read() */
@@ -122,6 +123,11 @@ void connection_break(struct connection *c);
 /* These two are only for a broken connection. The second follows the close of its session. */
 void connection_note_lost_reply(struct connection *c, struct bytes reply);
 void connection_close_broken(struct connection *c);
+
+/* dump.c */
+/* Call this whenever a client that wants a dump has been sent all that it is owed so far. */
+void connection_serve_dump(struct connection *c);
+void connection_end_dump(struct connection *c);
 
 /* cork.c */
 bool connection_is_corked(const struct connection *c);

@@ -33,6 +33,18 @@ struct front_siblings {
     uint64_t (*count)(struct front_siblings *s); /* Returns the sum of what all have told. */
 };
 
+/* A dumper writes the dumps for SYNC, outside the loop (dump.c). */
+struct front_dumper {
+    /*
+     * Begins one, and gives two connections whose events the caller must set at once. On the first
+     * the writer is a client. On the second it sends the reply to SYNC. Closing that stops it.
+     */
+    enum status (*start)(struct front_dumper *d,
+                         struct env_conn **out_commands,
+                         struct env_conn **out_bytes,
+                         struct error *error);
+};
+
 /*
  * A close is a reset too if a reply has arrived before it, so it looks like a crash. The commands
  * then have only this long, because a dead client's late write would undo the writes of others.
@@ -47,6 +59,7 @@ struct front_options {
     struct topology *topologies[LISTEN_KIND_COUNT]; /* borrowed; only Cluster ports have one */
     struct zk_port_options zookeeper;
     struct front_siblings *siblings; /* borrowed; NULL without a supervisor */
+    struct front_dumper *dumper;     /* borrowed; may be NULL */
     uint32_t active_max;             /* 0 selects SERVER_ACTIVE_CONNECTIONS */
     uint32_t reset_grace_ms;         /* 0 selects FRONT_RESET_GRACE_MS */
 };

@@ -19,7 +19,8 @@ static bool is_idle(const struct connection *c, uint64_t now_us, uint64_t timeou
 {
     return !c->session.is_closing && (c->session.request_count == 0 || keeps_us_waiting(c)) &&
            !session_is_waiting(&c->session) && !session_is_queued(&c->session) &&
-           !c->session.client.is_monitor && !subscriber_is_active(&c->session.client.subscriber) &&
+           !c->session.client.is_monitor && c->dump == NULL &&
+           !subscriber_is_active(&c->session.client.subscriber) &&
            now_us > c->session.client.active_us &&
            now_us - c->session.client.active_us > timeout_us;
 }

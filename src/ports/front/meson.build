@@ -6,6 +6,7 @@ front_lib = static_library(
         'connection.c',
         'cork.c',
         'crowd.c',
+        'dump.c',
         'front.c',
         'idle.c',
         'input.c',

@@ -17,6 +17,7 @@
 #include "program/main/audit_file.h"
 #include "program/main/bundle.h"
 #include "program/main/configuration.h"
+#include "program/main/dumper.h"
 #include "program/main/http_port.h"
 #include "program/main/key_watch.h"
 #include "program/main/large_blocks.h"
@@ -236,6 +237,9 @@ static int run_node(struct configuration *c, struct sibling *sibling, bool *out_
     struct http_port http = {.env = program.env, .options = options, .sibling = sibling};
     node_options.open_ports = http_port_open;
     node_options.open_ports_ctx = &http;
+    struct dumper dumper;
+    dumper_init(&dumper, program.env);
+    node_options.dumper = options->forbids_dumps ? NULL : &dumper.port;
     program.node = node_create(uv_env_port(program.env), &node_options);
     struct error error;
     struct audit_file audit = {.env = uv_env_port(program.env), .node = program.node};
@@ -262,6 +266,7 @@ static int run_node(struct configuration *c, struct sibling *sibling, bool *out_
     *out_starts_over = node_starts_over(program.node) && !program.is_terminated;
     audit_file_close(&audit);
     uv_env_destroy(program.env);
+    dumper_deinit(&dumper);
     http_port_deinit(&http);
     node_destroy(program.node);
     return exit_status;

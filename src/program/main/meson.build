@@ -19,6 +19,7 @@ main_lib = static_library(
         'children.c',
         'configuration.c',
         'cores.c',
+        'dumper.c',
         'http_port.c',
         'idle_cores.c',
         'key_watch.c',

@@ -8,18 +8,15 @@
 #include <unistd.h>
 
 #include "base/config/options_backup.h"
-#include "base/list.h"
 #include "program/backup/timestamp.h"
 #include "program/verbs/chain.h"
 #include "program/verbs/files/key_file.h"
 #include "program/verbs/files/output.h"
-#include "program/verbs/files/temporary.h"
+#include "program/verbs/files/scratch.h"
 #include "program/verbs/progress.h"
 #include "program/verbs/usage.h"
 #include "program/verbs/verbs.h"
 #include "program/verbs/verify.h"
-
-#define SCRATCH_MEMORY_BYTES (8u * MIB)
 
 static const struct {
     const char *word; /* of --field-expiry */
@@ -31,39 +28,13 @@ static const struct {
 };
 
 struct job {
-    struct export_port port;
     struct options_export options;
     enum export_dialect dialect;
-    struct temporary scratch; /* open only for an object that needs it */
+    struct scratch scratch;
     struct key_file key;
     struct input_chain inputs;
     struct output *output;
 };
-
-static enum status write_scratch(struct export_port *p,
-                                 uint64_t offset,
-                                 struct bytes bytes,
-                                 struct error *error)
-{
-    struct job *j = container_of(p, struct job, port);
-    enum status s = j->scratch.fd < 0 ? temporary_open(&j->scratch, error) : STATUS_OK;
-    return s == STATUS_OK ? temporary_write(&j->scratch, offset, bytes, error) : s;
-}
-
-static enum status read_scratch(struct export_port *p,
-                                uint64_t offset,
-                                size_t size,
-                                struct buf *out,
-                                struct error *error)
-{
-    struct backup_source *source = &container_of(p, struct job, port)->scratch.source;
-    return source->read(source, offset, size, out, error);
-}
-
-static void drop_scratch(struct export_port *p)
-{
-    temporary_close(&container_of(p, struct job, port)->scratch);
-}
 
 static void show_progress(struct export_port *p, uint64_t done, uint64_t total)
 {
@@ -180,7 +151,7 @@ static enum status write_dump(struct job *j, struct error *error)
     struct export_config config = {
         .chain = j->inputs.chain,
         .sink = output_sink(j->output),
-        .port = &j->port,
+        .port = &j->scratch.port,
         .dialect = j->dialect,
         .has_new_listpacks = j->options.has_new_listpacks,
         .memory_bytes = SCRATCH_MEMORY_BYTES,
@@ -198,8 +169,9 @@ static enum status write_dump(struct job *j, struct error *error)
 
 int export_run(struct command_line *line)
 {
-    struct job j = {.port = {write_scratch, read_scratch, drop_scratch, show_progress},
-                    .scratch.fd = -1};
+    struct job j = {0};
+    scratch_init(&j.scratch);
+    j.scratch.port.progress = show_progress;
     if (options_parse_export(line, &j.options) != STATUS_OK ||
         (j.options.until != NULL &&
          timestamp_parse(j.options.until, &(uint64_t){0}, &line->error) != STATUS_OK) ||
@@ -214,6 +186,6 @@ int export_run(struct command_line *line)
     }
     input_chain_close(&j.inputs);
     output_close(j.output);
-    temporary_close(&j.scratch);
+    scratch_deinit(&j.scratch);
     return usage_exit_status(s, &line->error);
 }

@@ -17,6 +17,7 @@ verbs_lib = static_library(
         'files/mapping.c',
         'files/output.c',
         'files/password.c',
+        'files/scratch.c',
         'files/temporary.c',
         'files/tls_files.c',
         'flatten.c',

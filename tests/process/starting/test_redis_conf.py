@@ -125,8 +125,10 @@ def test_values_mean_the_same_as_in_config_set() -> None:
             check_eq(client.call("CONFIG", "SET", name, value), "OK", name)
             check_eq(client.call("CONFIG", "GET", name), of_file, name)
         for command in USELESS_COMMANDS:
-            is_idle = command in ("BGREWRITEAOF", "BGSAVE", "SAVE")
+            is_idle = command in ("BGREWRITEAOF", "BGSAVE", "REPLCONF", "SAVE")
             check(client.call(*command.split()).startswith("ERR") != is_idle, f"{command} works")
+        *_, dump = client.pipeline([("REPLCONF", "rdb-only", 1), ("SYNC",)])
+        check("writes no dumps" in dump, "a renamed SYNC gives the data away")
     node.kill()
 
 

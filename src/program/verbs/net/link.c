@@ -2,12 +2,9 @@
 
 #include <poll.h>
 
-#include "model/format/backup_record.h"
 #include "program/verbs/net/remote.h"
 #include "program/verbs/progress.h"
 
-/* The largest reply may arrive while another is not yet taken. */
-#define INPUT_BYTES_MAX (3 * (size_t)BACKUP_RECORD_BYTES_MAX)
 /* While the node has more commands than this to work on, small ones are sent together. */
 #define PROMPT_COMMANDS 16u
 #define GATHERED_BYTES ((size_t)64 * KIB)
@@ -29,7 +26,7 @@ static enum status open_current(struct link *l)
     struct remote_options options = {.access = l->asker,
                                      .address = ask_current(l->asker),
                                      .error = &l->port.error,
-                                     .input_bytes_max = INPUT_BYTES_MAX,
+                                     .input_bytes_max = LINK_INPUT_BYTES_MAX,
                                      .needs_current_users = true,
                                      .timeout_ms = ASK_TIMEOUT_MS};
     enum status s = remote_open(&options, &l->remote);

@@ -382,16 +382,22 @@ static enum status shake_hands(struct remote *c, const struct tls_context *conte
     return s;
 }
 
-enum status remote_open(const struct remote_options *options, struct remote **out_remote)
+struct remote *remote_adopt(const struct remote_options *options, int fd)
 {
-    const struct asker *a = options->access;
     struct remote *c = mem_alloc_zero(sizeof *c);
     c->options = *options;
     c->start_ms = ask_now_ms();
-    c->fd = -1;
+    c->fd = fd;
     buf_init(&c->output, SIZE_MAX);
     buf_init(&c->sealed, SIZE_MAX);
     buf_init(&c->input, options->input_bytes_max);
+    return c;
+}
+
+enum status remote_open(const struct remote_options *options, struct remote **out_remote)
+{
+    const struct asker *a = options->access;
+    struct remote *c = remote_adopt(options, -1);
     enum status s = dial(c);
     s = s == STATUS_OK && a->tls != NULL ? shake_hands(c, a->tls) : s;
     s = s == STATUS_OK && a->password[0] != '\0' ? log_in(c, a) : s;

@@ -30,6 +30,8 @@ struct remote;
 /* Connects and logs in. Name resolution cannot be interrupted. */
 MUST_CHECK enum status remote_open(const struct remote_options *options,
                                    struct remote **out_remote);
+/* Takes over a connected socket that does not block, and needs no TLS or login. */
+struct remote *remote_adopt(const struct remote_options *options, int fd);
 /* Discards what is unsent. Accepts NULL. */
 void remote_close(struct remote *c);
 void remote_set_timeout(struct remote *c, unsigned timeout_ms);
