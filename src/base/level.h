@@ -124,6 +124,7 @@ enum level {
     LEVEL_SHORT_SCORES = 25,   /* Replies have scores in their shortest form. */
     LEVEL_COMMIT_ORDER = 25,   /* Groups order the TIME and the messages of their commits. */
     LEVEL_KEY_COUNTS = 25,     /* Leaders tell all nodes how many keys their groups have. */
+    LEVEL_LONG_SCANS = 25,     /* HSCAN, SSCAN and ZSCAN use up a COUNT of any size. */
     LEVEL_SPARSE_STRINGS = 25, /* Bit offsets reach 2^32, in strings that store no zeros. */
     LEVEL_NEWEST = LEVEL_SWITCHOVER,
 };

@@ -6,6 +6,7 @@
 #include "base/protocol/resp_reply.h"
 #include "base/protocol/resp_writer.h"
 #include "command/admin/sentinel.h"
+#include "command/client.h"
 #include "command/help.h"
 #include "messaging/pubsub/pins.h"
 #include "model/data/topology.h"
@@ -469,14 +470,18 @@ uint64_t command_pubsub_steps(const struct command_call *call, size_t reply_byte
     return reply_bytes + MIN(topics * each, LISTING_STEPS_MAX);
 }
 
+/* Clients in Cluster mode ask every node, and add the counts up. */
 static enum command_result numsub_run(struct command_call *call)
 {
+    struct pubsub *p = call->server->pubsub;
+    bool is_summed = call->client != NULL && call->client->topology != NULL;
     resp_write_array(call->reply, 2 * (call->arg_count - 2));
     for (size_t i = 2; i < call->arg_count; i++) {
         struct topic_name topic = {command_topic_kind(call->command), call->args[i]};
         resp_write_bulk(call->reply, topic.name);
-        resp_write_integer(call->reply,
-                           (int64_t)pubsub_subscribers_of(call->server->pubsub, topic));
+        uint64_t count =
+            is_summed ? pubsub_subscribers_here(p, topic) : pubsub_subscribers_of(p, topic);
+        resp_write_integer(call->reply, (int64_t)count);
     }
     return COMMAND_DONE;
 }

@@ -63,9 +63,11 @@ const struct command command_table_collection_scan[] = {
  * Appends the ranks of the matching fields and returns the next cursor. A cursor is a place, so the
  * fields that share one are returned together.
  */
-static uint32_t scan_ranks(struct tree *t, const struct scan_options *options, struct buf *ranks)
+static uint32_t scan_ranks(struct tree *t,
+                           const struct scan_options *options,
+                           uint64_t most,
+                           struct buf *ranks)
 {
-    uint64_t most = options->count < SCAN_KEYS_MAX ? (uint64_t)options->count : SCAN_KEYS_MAX;
     uint64_t bytes = 0;
     uint32_t place = 0;
     struct item item;
@@ -104,8 +106,10 @@ static enum command_result scan_run(struct command_call *call)
     unsigned parts = options.omits_values ? COLLECTION_FIELDS : call->command->form;
     struct buf ranks;
     uint64_t rank = 0;
-    buf_init(&ranks, BUF_UNBOUNDED); /* at most SCAN_KEYS_MAX plus the fields of one place */
-    uint32_t cursor = scan_ranks(&c.tree, &options, &ranks);
+    uint64_t most = (uint64_t)options.count;
+    most = call->level >= LEVEL_LONG_SCANS ? most : MIN(most, SCAN_KEYS_MAX);
+    buf_init(&ranks, BUF_UNBOUNDED); /* SCAN_REPLY_BYTES bounds the fields. */
+    uint32_t cursor = scan_ranks(&c.tree, &options, most, &ranks);
     scan_write_header(call->reply,
                       cursor,
                       (parts == COLLECTION_FIELDS ? 1 : 2) * (ranks.size / sizeof rank));

@@ -205,6 +205,7 @@ bool pubsub_is_awaited(struct pubsub *p, const struct pubsub_announcement *a);
 
 uint64_t pubsub_topic_count(const struct pubsub *p, enum topic_kind kind);
 uint64_t pubsub_subscribers_of(struct pubsub *p, struct topic_name topic);
+uint64_t pubsub_subscribers_here(struct pubsub *p, struct topic_name topic);
 /*
  * Calls fn for the topics of a kind that match the pattern, or for all if that is NULL. Returns
  * false if it has given up after `steps_max` steps of matching.

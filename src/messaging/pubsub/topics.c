@@ -170,6 +170,12 @@ uint64_t pubsub_subscribers_of(struct pubsub *p, struct topic_name topic)
     return t != NULL ? t->total : 0;
 }
 
+uint64_t pubsub_subscribers_here(struct pubsub *p, struct topic_name topic)
+{
+    const struct topic *t = topic_find(p, topic);
+    return t != NULL && p->options.node <= t->node_last ? t->counts[p->options.node - 1] : 0;
+}
+
 struct pubsub_audience pubsub_audience(struct pubsub *p, struct topic_name channel)
 {
     struct pubsub_audience audience = {.receivers = pubsub_subscribers_of(p, channel)};

@@ -457,5 +457,16 @@ def test_a_rolling_restart_opens_the_ports_and_a_master_is_removed() -> None:
     check_counted_once(cluster)
 
 
+def test_the_counts_of_subscribers_add_up() -> None:
+    """The adapter of Socket.IO waits for as many answers as this sum says."""
+    cluster = shared()
+    for subscribe, count in ("SUBSCRIBE", "NUMSUB"), ("SSUBSCRIBE", "SHARDNUMSUB"):
+        with cluster.client(cluster.nodes[0]) as one, cluster.client(cluster.nodes[1]) as other:
+            one.call(subscribe, "room")
+            other.call(subscribe, "room")
+            counts = [reply[1] for reply in cluster.ask_all("PUBSUB", count, "room")]
+            check_eq(counts, [1, 1, 0], count)
+
+
 if __name__ == "__main__":
     run([test for name, test in globals().items() if name.startswith("test_")], WATCHDOG_SECONDS)

@@ -182,7 +182,10 @@ TEST(a_scan_has_limits)
     fill(SCAN_KEYS_MAX, 65);
     CHECK_EQ(cursor_in(ask("HSCAN h 0 COUNT 99999")), 0);
     (void)ask("HSET h one more");
+    world.level = LEVEL_LONG_SCANS - 1;
     CHECK(cursor_in(ask("HSCAN h 0 COUNT 99999")) != 0);
+    world.level = LEVEL_LONG_SCANS;
+    CHECK_EQ(cursor_in(ask("HSCAN h 0 COUNT 99999")), 0);
     CHECK(starts(ask("HSCAN h 0 MATCH #%u", LIMIT_PATTERN_BYTES), "*2"));
     CHECK(starts(ask("HSCAN h 0 MATCH #%u", LIMIT_PATTERN_BYTES + 1), "-ERR pattern is too long"));
     end();

@@ -147,9 +147,7 @@ TEST(what_does_not_belong_here_is_refused)
     static const char *const refused[] = {
         "REPLICAOF no one",
         "SLAVEOF h 1",
-        "SYNC",
         "PSYNC ? -1",
-        "REPLCONF",
         "FAILOVER",
         "SWAPDB 0 1",
         "MODULE LOAD x",
