@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 """Nodes behind links with a delay: copies beside plain TCP, and commands beside etcd.
 
-    bench/run distance [--only copies | etcd] [--mib 96] [--mbit 200] [--ms 70] [--groups 1,16]
+    bench/run distance [--only copies | etcd | pairs] [--mib 96] [--mbit 200] [--ms 70] [--groups 1,16]
 
-The links are those of tests/process/relay.py. The last four options are for the copies, and
+The links are those of tests/process/relay.py. The pairs take only --ms and --groups, and
 --mbit 0 lifts the limit. A copy's rate is taken between 20 % and 90 % of its bytes, because a real
 one is long, and the relay spares plain TCP its slow start. What is sent twice counts once.
 """
@@ -44,6 +44,9 @@ ROUND_TRIPS_MS = (2, 70)
 # The shorter a link is, the more lone requests it takes to tell its round trips from noise.
 LONE_REQUESTS = {0: 101, 2: 101, 70: 9}
 CLIENTS = 500
+PAIRS = 1000
+PAIR_RUNS = 9
+TIMES_SETS_MAX = 2.0
 TIMES_ETCD_MIN = 2.0
 VALUE = "x" * VALUE_BYTES
 SWAP = "if redis.call('GET', KEYS[1]) == ARGV[1] then redis.call('SET', KEYS[1], ARGV[1]) end"
@@ -327,6 +330,41 @@ def etcd(options: argparse.Namespace) -> Report:
     return lone + rates, missed
 
 
+# ---- PUBLISH in a pipeline -----------------------------------------------------------------------
+
+
+def pairs_ms(port: int, second: str) -> float:
+    """Times one pipeline, in which each SET is followed by a SET or a PUBLISH."""
+    commands = [request("SET", f"k{i}", VALUE) + request(second, "last", "1") for i in range(PAIRS)]
+    with socket.create_connection(("127.0.0.1", port), RUN_SECONDS_MAX) as conn:
+        began, said = time.monotonic(), b"\n"
+        conn.sendall(b"".join(commands))
+        while said.count(b"\r\n") < 2 * PAIRS:
+            said += (more := conn.recv(MIB))
+            if not more or b"\n-" in said:
+                raise RuntimeError(f"pairs with {second}: {said[-200:]!r}")
+        return (time.monotonic() - began) * 1000
+
+
+def pairs(options: argparse.Namespace) -> Report:
+    head = f"| {PAIRS:,} pairs, groups | link, ms | SET and SET, ms | SET and PUBLISH, ms "
+    lines = ["", f"{head}| ratio (≤ {TIMES_SETS_MAX:g}) |", "|---|---:|---:|---:|---:|"]
+    missed = []
+    for groups in map(int, options.groups.split(",")):
+        with cluster(groups) as system:
+            for ms in 0, options.ms:
+                system.links(ms)
+                port = system.servers[-1].port
+                runs = [[pairs_ms(port, w) for w in ("SET", "PUBLISH")] for _ in range(PAIR_RUNS)]
+                sets, mixed = map(statistics.median, zip(*runs))
+                lines.append(
+                    f"| {groups} | {ms:g} | {sets:.1f} | {mixed:.1f} | {mixed / sets:.2f} |"
+                )
+                if mixed > TIMES_SETS_MAX * sets:
+                    missed.append(f"- PUBLISH with {groups} groups at {ms:g} ms")
+    return lines, missed
+
+
 def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--mib", type=int, default=96, help="size of the values that are copied")
     parser.add_argument("--mbit", type=float, default=200, help="rate of each link")
@@ -336,7 +374,8 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 
 
 def measure(options: argparse.Namespace) -> Report:
-    return joined([part(options) for part in (copies, etcd) if options.only in part.__name__])
+    parts = copies, etcd, pairs
+    return joined([part(options) for part in parts if options.only in part.__name__])
 
 
 if __name__ == "__main__":
