@@ -61,13 +61,10 @@ bool client_is_out_of_memory(struct bytes text)
            starts_with(text, "EXECABORT Transaction discarded because of: " OOM_TEXT);
 }
 
-/* EXEC needs current users like any command (ACL-2), and the ACL admins change `default` too. */
+/* EXEC needs current users like any command (ACL-2). */
 bool client_is_abort_for_users(const struct workload *w, struct bytes text)
 {
-    bool has_other_rights = starts_with(text, ERROR_EXEC_ABORTED "NOPERM ACLs rules changed ");
-    return w->options.has_users &&
-           (starts_with(text, ERROR_EXEC_ABORTED "CLUSTERDOWN ") ||
-            excuse_if(EXCUSE_SCRIPT_OF_OLD_RIGHTS, has_other_rights && w->scripts.is_on));
+    return w->options.has_users && starts_with(text, ERROR_EXEC_ABORTED "CLUSTERDOWN ");
 }
 
 enum fate client_fate_of_error(struct workload *w, struct bytes text, bool may_write)

@@ -273,9 +273,35 @@ uint64_t script_mark(const struct command *command, const struct bytes *args, si
     return get_u64_le(prepared.data + PROGRAM_AT_DIGEST);
 }
 
+static bool take_rights(struct bytes *prepared, struct bytes *out_rights)
+{
+    *out_rights = bytes_of_text(RIGHTS_ALL);
+    if (prepared->size < sizeof(uint32_t) ||
+        prepared->data[PROGRAM_AT_VERSION] != PROGRAM_VERSION_RESTRICTED) {
+        return prepared->size > 0 && prepared->data[PROGRAM_AT_VERSION] == PROGRAM_VERSION;
+    }
+    prepared->size -= sizeof(uint32_t);
+    size_t size = get_u32_le(prepared->data + prepared->size);
+    if (size > prepared->size) {
+        return false;
+    }
+    prepared->size -= size;
+    *out_rights = bytes_of(prepared->data + prepared->size, size);
+    return true;
+}
+
 void script_program_restrict(struct buf *program, struct bytes rights)
 {
-    if (!script_is_refusal(buf_bytes(program)) && !bytes_equal_text(rights, RIGHTS_ALL)) {
+    struct bytes plain = buf_bytes(program);
+    struct bytes old_rights;
+    if (script_is_refusal(plain)) {
+        return;
+    }
+    if (take_rights(&plain, &old_rights)) {
+        program->size = plain.size;
+        program->data[PROGRAM_AT_VERSION] = PROGRAM_VERSION;
+    }
+    if (!bytes_equal_text(rights, RIGHTS_ALL)) {
         program->data[PROGRAM_AT_VERSION] = PROGRAM_VERSION_RESTRICTED;
         buf_append_bytes(program, rights);
         buf_append_u32(program, (uint32_t)rights.size);
@@ -298,23 +324,6 @@ bool script_program_only_reads(struct bytes prepared)
 {
     return !script_is_refusal(prepared) &&
            (prepared.data[PROGRAM_AT_FLAGS] & SANDBOX_NO_WRITES) != 0;
-}
-
-static bool take_rights(struct bytes *prepared, struct bytes *out_rights)
-{
-    *out_rights = bytes_of_text(RIGHTS_ALL);
-    if (prepared->size < sizeof(uint32_t) ||
-        prepared->data[PROGRAM_AT_VERSION] != PROGRAM_VERSION_RESTRICTED) {
-        return prepared->size > 0 && prepared->data[PROGRAM_AT_VERSION] == PROGRAM_VERSION;
-    }
-    prepared->size -= sizeof(uint32_t);
-    size_t size = get_u32_le(prepared->data + prepared->size);
-    if (size > prepared->size) {
-        return false;
-    }
-    prepared->size -= size;
-    *out_rights = bytes_of(prepared->data + prepared->size, size);
-    return true;
 }
 
 bool script_program_read(struct bytes prepared,

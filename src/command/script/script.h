@@ -159,7 +159,10 @@ const struct bytes *script_time_args(struct scripts *s);
 bool script_is_by_name(const struct command *command, struct bytes last_arg);
 /* Returns a number that tells a prepared script or function from most others. */
 uint64_t script_mark(const struct command *command, const struct bytes *args, size_t arg_count);
-/* Adds the rights of the script's user, so that the node that runs it need not know the users. */
+/*
+ * Gives the script its user's rights, in the place of any that it has. So the node that runs it
+ * need not know the users.
+ */
 void script_program_restrict(struct buf *program, struct bytes rights);
 /* Only the gateway could act on no-cluster, so its bit tells the runner of CLIENT NO-TOUCH. */
 #define SCRIPT_NO_TOUCH ((unsigned)SANDBOX_NO_CLUSTER)

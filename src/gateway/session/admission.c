@@ -120,7 +120,7 @@ enum admission session_admit(struct session *session,
 
 bool session_may_exec(struct session *session, struct buf *reply)
 {
-    const struct multi_queue *q = &session->multi.queue;
+    struct multi_queue *q = &session->multi.queue;
     bool is_allowed = true;
     if (!session->multi.has_other_rights) {
         return true;
@@ -129,18 +129,15 @@ bool session_may_exec(struct session *session, struct buf *reply)
     struct bytes *args = mem_alloc((q->arg_count + 1) * sizeof *args);
     multi_queue_list(q, commands, args);
     for (struct txn_command *c = commands; is_allowed && c < commands + q->count; c++) {
-        if ((c->command->flags & COMMAND_SCRIPT) != 0) {
-            /* The script has taken the old rights with it. */
-            verdict_write(&(struct verdict){.reason = DENIAL_COMMAND}, VERDICT_AT_EXEC, reply);
-            is_allowed = false;
-            session_audit_refusal(session, c->command, "revoked");
-        } else {
-            c->arg_count = command_own_arg_count(c->command, c->arg_count);
-            is_allowed = may(session, c, VERDICT_AT_EXEC, reply);
-        }
+        c->arg_count = command_own_arg_count(c->command, c->arg_count);
+        is_allowed = may(session, c, VERDICT_AT_EXEC, reply);
     }
     mem_free(commands);
     mem_free(args);
+    if (is_allowed && multi_queue_restrict(q, rights_of(session)) != STATUS_OK) {
+        resp_write_error(reply, "ERR the transaction is too large with its user's new rights");
+        is_allowed = false;
+    }
     return is_allowed;
 }
 

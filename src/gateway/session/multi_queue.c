@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/env/shares.h"
+#include "base/mem.h"
 #include "command/script/script.h"
 
 /* This capacity fits a queue that reaches all limits at once. */
@@ -114,6 +115,32 @@ void multi_queue_next(const struct multi_queue *q,
         cursor->byte += size;
     }
     ensure(cursor->command < q->count || cursor->byte == q->bytes.size);
+}
+
+enum status multi_queue_restrict(struct multi_queue *q, struct bytes rights)
+{
+    struct multi_queue old = *q;
+    struct txn_command *commands = mem_alloc((old.count + 1) * sizeof *commands);
+    struct bytes *args = mem_alloc((old.arg_count + 1) * sizeof *args);
+    struct buf program = buf_empty(BUF_UNBOUNDED);
+    enum status status = STATUS_OK;
+    multi_queue_init(q);
+    for (struct multi_cursor at = {0}; status == STATUS_OK && at.command < old.count;) {
+        multi_queue_next(&old, &at, commands, args);
+        const struct txn_command *c = &commands[at.command - 1];
+        if ((c->command->flags & COMMAND_SCRIPT) != 0) {
+            buf_clear(&program, SIZE_MAX);
+            buf_append_bytes(&program, args[at.arg - 1]);
+            script_program_restrict(&program, rights);
+            args[at.arg - 1] = buf_bytes(&program);
+        }
+        status = multi_queue_add(q, c);
+    }
+    buf_deinit(&program);
+    mem_free(args);
+    mem_free(commands);
+    multi_queue_deinit(&old);
+    return status;
 }
 
 void multi_queue_list(const struct multi_queue *q, struct txn_command *commands, struct bytes *args)

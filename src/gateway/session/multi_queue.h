@@ -24,6 +24,8 @@ void multi_queue_clear(struct multi_queue *q);
 uint64_t multi_queue_memory(const struct multi_queue *q);
 /* Returns what the commands count towards memory_request_bytes_max. */
 uint64_t multi_queue_weight(const struct multi_queue *q);
+/* Gives the queued scripts other rights. After TOO_LARGE, the queue lacks some commands. */
+MUST_CHECK enum status multi_queue_restrict(struct multi_queue *q, struct bytes rights);
 
 /* Copies a command in. Returns TOO_LARGE and adds nothing if it exceeds a LIMIT_MULTI_… limit. */
 MUST_CHECK enum status multi_queue_add(struct multi_queue *q, const struct txn_command *command);

@@ -196,18 +196,18 @@ def test_waits_that_lose_their_right_end() -> None:
 
 def test_exec_checks_again() -> None:
     cluster, admin = with_user()
-    lines = ["SET lost 1", "EVAL return 0", "INCR kept:count"]
-    clients = [log_in(cluster.nodes[1], "app any") for _ in lines]
-    for client, line in zip(clients, lines):
-        replies = [say(client, line) for line in ("MULTI", "INCR kept:count", line)]
-        check_eq(replies, ["OK", "QUEUED", "QUEUED"], line)
+    script = "EVAL", "return redis.pcall('GET', ARGV[1])", 0
+    commands = [("SET", "lost", 1), (*script, "kept:count"), (*script, "lost")]
+    clients = [log_in(cluster.nodes[1], "app any") for _ in commands]
+    for client, command in zip(clients, commands):
+        replies = client.pipeline([("MULTI",), ("INCR", "kept:count"), command])
+        check_eq(replies, ["OK", "QUEUED", "QUEUED"], str(command))
     ok(admin, "ACL SETUSER app resetkeys ~kept:*")
-    for client in clients[:2]:
-        check_error(
-            say(client, "EXEC"), "EXECABORT Transaction discarded because of: NOPERM", "EXEC"
-        )
-        check_eq(say(client, "GET kept:count"), None, "what was queued before")
-    check_eq(say(clients[2], "EXEC"), [1, 2], "a transaction that is still allowed")
+    check_error(
+        say(clients[0], "EXEC"), "EXECABORT Transaction discarded because of: NOPERM", "EXEC"
+    )
+    check_eq(say(clients[1], "EXEC"), [1, b"1"], "a transaction that is still allowed")
+    check_error(say(clients[2], "EXEC")[1], "ERR The user executing the script", "a lost right")
 
 
 # ---- failures ------------------------------------------------------------------------------------

@@ -573,20 +573,26 @@ TEST(exec_checks_its_queue_again)
     stop();
 }
 
-TEST(only_a_script_that_was_queued_before_a_change_aborts)
+TEST(a_queued_script_has_the_rights_of_exec)
 {
     start_as_ann("on nopass ~* +@all");
     CHECK_SAYS(&a, "MULTI\r\nEVAL x 1 a\r\n", OK);
     finish_preparing("\1program");
     install(CLOSED, 1, "on nopass ~a +@all");
     say(&a, "EXEC\r\n");
-    CHECK_BEGINS(heard(&a), QUEUED "-EXECABORT");
-    CHECK_SAYS(&a, "MULTI\r\nEVAL x 1 a\r\n", OK);
-    install(CLOSED, 1, "on nopass ~a ~b +@all");
+    CHECK_BEGINS(fake_txn_told(&s.txn), "txn 0 EVAL x 1 a \2program3a\t\t+@all");
+    fake_txn_end(&s.txn, TXN_COMMITTED, OK);
+    CHECK_SAYS(&a, "MULTI\r\nEVAL x 1 a\r\n", QUEUED "*1\r\n" OK OK);
     finish_preparing("\1program");
+    install(CLOSED, 1, "on nopass ~a ~b +@all");
     say(&a, "EXEC\r\n");
     CHECK_BEGINS(fake_txn_told(&s.txn), "txn 0 EVAL x 1 a \2program3a 3b\t\t+@all");
     fake_txn_end(&s.txn, TXN_COMMITTED, OK);
+    CHECK_SAYS(&a, "MULTI\r\nEVAL x 1 a\r\n", QUEUED "*1\r\n" OK OK);
+    finish_preparing("\1program");
+    install(CLOSED, 1, "on nopass ~b +@all");
+    say(&a, "EXEC\r\n");
+    CHECK_BEGINS(heard(&a), QUEUED "-EXECABORT");
     stop();
 }
 
