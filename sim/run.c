@@ -381,8 +381,7 @@ static bool is_splitter_idle(const struct run *r)
  */
 static void split_at_last(struct run *r)
 {
-    if (r->plan.splitter.count > 0 && !has_split(r) &&
-        !excuse_if(EXCUSE_SPLIT_LACKS_VOTER, watch_has_refusal(&r->watch))) {
+    if (r->plan.splitter.count > 0 && !has_split(r)) {
         r->splitter.options.may_crash = false;
         splitter_start(&r->splitter);
         bool is_held_up = !run_until_true(r, has_split, REPAIR_PATIENCE_US) &&
@@ -421,6 +420,9 @@ static void heal(struct run *r)
     run_for(r, world_paced(&r->world, CALM_US));
     run_expect(r, is_refused, REFUSE_PATIENCE_US, "an emptied node did not refuse to go on");
     run_expect(r, has_operations, OPERATIONS_PATIENCE_US, "clients got too few answers");
+    if (run_goes_on(r) && r->plan.splitter.count > 0 && !has_split(r)) {
+        faults_return_volume(&r->faults); /* A split needs all voters. */
+    }
     expect_copies(r, is_admin_done, "the changes of members do not come to an end");
     scrub(r);
     if (plan_has(&r->plan, WITH(ROT)) && r->world.fault_count[SIM_FAULT_REBUILD] > 0) {

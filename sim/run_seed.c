@@ -171,6 +171,7 @@ static void run_deinit(struct run *r)
     heavy_deinit(&r->heavy);
     failover_deinit(&r->failover);
     disk_filler_deinit(&r->disk_filler);
+    faults_deinit(&r->faults);
     watch_deinit(&r->watch);
     workload_deinit(&r->workload);
     for (unsigned i = 0; i < r->plan.nodes; i++) {

@@ -24,6 +24,12 @@ void faults_init(struct faults *f,
     };
     f->prng = world_prng(f->world, PURPOSE_FAULTS);
     links_init(&f->links, network, client_count);
+    sim_image_init(&f->lost_volume);
+}
+
+void faults_deinit(struct faults *f)
+{
+    sim_image_deinit(&f->lost_volume);
 }
 
 uint64_t faults_count(const struct world *w)
@@ -185,10 +191,11 @@ static void inject_down(struct faults *f, struct sim_env *e)
 /* Starts machine `item` on an empty disk. Its node must notice that the others already know it. */
 static void fire_wiped_start(void *owner, void *item, uint64_t tag)
 {
+    struct faults *f = owner;
     struct sim_env *e = item;
-    (void)owner;
     (void)tag;
     e->is_start_allowed_to_fail = true;
+    sim_image_take(&f->lost_volume, e, false);
     sim_env_wipe(e);
     sim_env_release(e);
 }
@@ -211,6 +218,16 @@ static void inject_wipe(struct faults *f, struct sim_env *e)
     sim_env_crash(e, SIM_CRASH_KILL);
     uint64_t us = prng_between(&f->prng, 1, 3000) * MS_US;
     world_schedule(f->world, us, fire_wiped_start, f, e, 0);
+}
+
+void faults_return_volume(struct faults *f)
+{
+    struct sim_env *e = f->wiped;
+    if (e != NULL && e->has_refused) {
+        sim_image_restore(&f->lost_volume, e);
+        e->has_refused = e->is_wiped = e->is_start_allowed_to_fail = false;
+        sim_env_release(e);
+    }
 }
 
 /* ---- time and network ------------------------------------------------------------------------ */

@@ -6,6 +6,7 @@
 
 #include "sim/checkers/replicas.h"
 #include "sim/faults/links.h"
+#include "sim/machine/disk_image.h"
 
 enum clock_faults {
     CLOCKS_NEAR,           /* Any clock jumps, within clock_offset_ms_max. */
@@ -41,6 +42,7 @@ struct faults {
     uint64_t calm_until_us;                 /* No further fault begins before this time. */
     uint64_t epoch;                         /* raised by healing, to cancel scheduled faults */
     struct sim_env *wiped;                  /* the machine chosen for a wipe, or NULL */
+    struct sim_image lost_volume;           /* what its disk held */
     unsigned hunt_kills;                    /* kills left for snapshot senders and receivers */
     uint64_t hunt_until_us;
     uint64_t hunt_taken[SIM_NODES_MAX]; /* snapshots received, as of the last poll */
@@ -51,6 +53,7 @@ void faults_init(struct faults *f,
                  const struct watch *watch,
                  unsigned client_count,
                  const struct faults_options *options);
+void faults_deinit(struct faults *f);
 void faults_start(struct faults *f);
 /* Forces a leader change in some group by killing or isolating its leader. */
 void faults_force_leader_change(struct faults *f);
@@ -65,6 +68,8 @@ void faults_deal_sent(struct faults *f,
                       unsigned group_count);
 /* Ends all faults for good. Machines that are down restart, except those that refused to start. */
 void faults_heal(struct faults *f);
+/* If a wiped machine has refused to start, the operator finds its volume and starts it on that. */
+void faults_return_volume(struct faults *f);
 /* Sets all clocks right if members have left, so that the wrong ones would be no minority. */
 void faults_keep_clocks_outvoted(struct faults *f);
 uint64_t faults_count(const struct world *w);
