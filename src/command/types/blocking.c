@@ -185,7 +185,7 @@ static const char *read_shape(const struct command *command,
         .first_key = 1,
         .key_count = plain->shape == SHAPE_KEYS ? arg_count - 2 : 1,
         .timeout_at = arg_count - 1,
-        .most = 1,
+        .most = plain->shape == SHAPE_MOVE && bytes_equal(args[1], args[2]) ? 0 : 1,
     };
     if (command->id == COMMAND_ID_BLMOVE && !(is_end(args[3]) && is_end(args[4]))) {
         return ERROR_SYNTAX;

@@ -15,7 +15,7 @@ struct blocking_pop {
     size_t timeout_at;
     size_t group_at;     /* the position of the consumer group, or 0 */
     uint64_t timeout_ms; /* 0 means for ever. */
-    uint64_t most;       /* It pops up to so many elements. */
+    uint64_t most;       /* It pops up to so many elements; 0 if it only rotates a list. */
 };
 
 /*

@@ -596,7 +596,8 @@ static bool begin_waiting(struct session *session, struct session_block *b)
     for (size_t i = 0, at = 0; i < b->pop.key_count; at += names[i++].name.size) {
         names[i].name.data = text.data + at;
     }
-    b->waiter.wanted = b->pop.most < UINT32_MAX ? (uint32_t)b->pop.most : UINT32_MAX;
+    uint64_t least = session->server->level >= LEVEL_ROTATIONS ? 0 : 1;
+    b->waiter.wanted = (uint32_t)MIN(MAX(b->pop.most, least), UINT32_MAX);
     b->waiter.noticed = on_noticed;
     b->waiter.timed_out = on_timed_out;
     bool is_waiting =

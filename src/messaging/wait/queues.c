@@ -18,6 +18,7 @@ struct wait_queue {
     struct omap queued; /* ticket, node and id → struct registration without a notice */
     struct list fresh;  /* those of them that have not been told their ticket */
     uint64_t promised;  /* what the registrations with a notice want together */
+    uint64_t passing;   /* those of them that want nothing, as they put back what they take */
     uint64_t count;     /* registrations, with or without one */
     uint64_t taken;     /* what was promised to those that have left since the last write */
     uint64_t taken_lapses_us;
@@ -167,6 +168,7 @@ static void registration_destroy(struct waits *w, struct registration *r)
     load->bytes -= q->name_size;
     if (r->lapses_us != 0) {
         q->promised -= r->wanted;
+        q->passing -= r->wanted == 0 ? 1 : 0;
     } else {
         omap_remove(&q->queued, ticket_key(r));
     }
@@ -267,6 +269,7 @@ static void promise(struct waits *w, struct registration *r)
 {
     omap_remove(&r->queue->queued, ticket_key(r));
     r->queue->promised += r->wanted;
+    r->queue->passing += r->wanted == 0 ? 1 : 0;
     uint64_t promise_ms = env_patience_ms(w->options.env, WAIT_PROMISE_MS, WAIT_PROMISE_TRIPS);
     r->lapses_us = env_now_us(w->options.env) + promise_ms * MS_US;
     list_remove(&r->link);
@@ -276,11 +279,17 @@ static void promise(struct waits *w, struct registration *r)
 }
 
 /* Waiters with notices race, so none gets one if it could leave nothing to an older one. */
+static bool may_promise(const struct wait_queue *q, const struct registration *r, uint64_t count)
+{
+    bool is_first = q->promised == 0 && q->passing == 0;
+    return is_first || q->promised + r->wanted + (q->passing > 0 ? 1 : 0) <= count;
+}
+
 static void promise_elements(struct waits *w, struct wait_queue *q, uint64_t count)
 {
     struct registration *r = NULL;
     while (count > q->promised && (r = omap_seek_pointer(&q->queued, bytes_of_text(""))) != NULL &&
-           (q->promised == 0 || q->promised + r->wanted <= count)) {
+           may_promise(q, r, count)) {
         promise(w, r);
     }
 }

@@ -29,7 +29,6 @@ struct wait_record wait_record_decode(struct decoder *d, uint32_t group_count)
     r.name = decode_sized(d);
     decoder_require(d, r.type >= WAIT_LEADS && r.type <= WAIT_NOTICE);
     decoder_require(d, r.group >= 1 && r.group <= group_count && r.term > 0);
-    decoder_require(d, r.type != WAIT_REGISTER || r.wanted > 0);
     decoder_require(d, r.name.size <= WAIT_NAME_BYTES_MAX);
     return r;
 }

@@ -208,7 +208,7 @@ bool waits_begin(struct waits *w,
                  uint64_t timeout_ms)
 {
     size_t bytes = 0;
-    ensure(name_count > 0 && waiter->wanted > 0);
+    ensure(name_count > 0);
     for (size_t i = 0; i < name_count; i++) {
         bytes += names[i].name.size;
     }

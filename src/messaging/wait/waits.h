@@ -65,7 +65,7 @@ struct wait_name {
 /* The caller owns a waiter and keeps it alive until waits_end, which its callbacks may call. */
 struct waiter {
     /* Set by the caller: */
-    uint32_t wanted; /* It takes up to so many things at once; at least 1. */
+    uint32_t wanted; /* It takes up to so many things at once; 0 if it puts one back. */
     void (*noticed)(struct waiter *waiter);
     void (*timed_out)(struct waiter *waiter); /* It is called once, and the wait goes on. */
     /* private */

@@ -10,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import helpers  # noqa: F401
 from cluster import Cluster, Node, group_of, keys_of_all_groups
+from distant import Distant
 from lib import Client, ReplyError, Server, check, check_eq, long, run, wait_until
 from waiting import (
     PATIENT,
@@ -105,6 +106,22 @@ def test_a_move_between_groups_wakes_nobody_for_its_source() -> None:
                     check(time.monotonic() - started >= PROMISE_SECONDS, "the younger was served")
         wait_for_blocked(node, 0)
     check(False, f"none of {ROUNDS} rounds was in order")
+
+
+def test_a_signal_that_expires_reaches_all_who_pass_it_on() -> None:
+    """So django-cacheops ends its waits. One write after the other would take several seconds."""
+    with Distant(3, 1) as cluster:
+        cluster.start()
+        cluster.links(70)
+        waiters = [node.client(WAIT_SECONDS) for node in cluster.nodes for _ in range(20)]
+        for waiter in waiters:
+            waiter.send(Client.encode("BRPOPLPUSH", "signal", "signal", 0))
+        for node in cluster.nodes:
+            wait_for_blocked(node, 20)
+        release = "redis.call('LPUSH', KEYS[1], 1) redis.call('EXPIRE', KEYS[1], 3)"
+        cluster.nodes[0].call("EVAL", release, 1, "signal")
+        check_eq([waiter.read() for waiter in waiters], [b"1"] * len(waiters), "the signal")
+        cluster.kill_all()
 
 
 def test_places_survive_the_kill_of_the_leader() -> None:

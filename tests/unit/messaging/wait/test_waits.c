@@ -333,6 +333,24 @@ TEST(nobody_is_woken_who_could_leave_nothing_to_an_older_one)
     world_stop(w);
 }
 
+TEST(those_that_put_a_thing_back_are_woken_together_and_in_their_turn)
+{
+    struct world *w = world_start();
+    begin(w, 0, 2, 0, 0);
+    begin(w, 1, 2, 0, 0);
+    begin(w, 2, 2, 1, 0);
+    begin(w, 3, 2, 0, 0);
+    push(w, 1);
+    CHECK_TEXT(happened(w), "01");
+    take(w, 0, 0);
+    CHECK_TEXT(happened(w), "");
+    take(w, 1, 0);
+    CHECK_TEXT(happened(w), "2");
+    take(w, 2, 1);
+    CHECK_TEXT(happened(w), "");
+    world_stop(w);
+}
+
 TEST(a_waiter_that_was_too_slow_keeps_its_place)
 {
     struct world *w = world_with("32");
@@ -524,13 +542,12 @@ TEST(no_part_of_a_malformed_message_is_used)
 {
     struct world *w = world_start();
     struct wait_record good = {.type = WAIT_REGISTER, .group = 1, .term = 1, .wanted = 1};
-    struct wait_record bad[] = {good, good, good, good, good};
+    struct wait_record bad[] = {good, good, good, good};
     struct buf message;
     bad[0].group = 0;
     bad[1].group = 3;
     bad[2].term = 0;
-    bad[3].wanted = 0;
-    bad[4].type = WAIT_NOTICE + 1;
+    bad[3].type = WAIT_NOTICE + 1;
     good.name = NAME;
     buf_init(&message, KIB);
     for (size_t i = 0; i <= sizeof bad / sizeof bad[0]; i++) {
