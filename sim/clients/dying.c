@@ -231,7 +231,7 @@ static void pipeline_told(struct dying_clients *g)
         bool is_error = g->input.data[0] == '-';
         buf_drop_front(&g->input, size);
         if (is_error) {
-            sim_conn_hangup(g->conn);
+            sim_conn_reset(g->conn); /* After a clean close, all the rest would still run. */
             end_round(g);
             return;
         }
