@@ -94,6 +94,21 @@ static uint64_t terms(const struct scene *s)
     return sum;
 }
 
+/* A majority has answered a write while the third copy of it may still fill a link. */
+static bool are_logs_equal(const struct scene *s)
+{
+    for (uint32_t g = 1; g <= s->row->groups; g++) {
+        struct node_group seen[NODES];
+        for (unsigned i = 0; i < NODES; i++) {
+            node_group(s->testbed->machines[i].node, g, &seen[i]);
+            if (seen[i].last_index != seen[0].last_index) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
 static uint64_t unanswered(const struct scene *s)
 {
     uint64_t count = 0;
@@ -164,6 +179,10 @@ static void check_row(const struct row *row)
         testbed_await(&s.writers[i]);
     }
     testbed_await(&s.small);
+    for (uint64_t end_us = now_us(&s) + RECOVERY_US; !are_logs_equal(&s) && now_us(&s) < end_us;) {
+        testbed_run_for(s.testbed, MS_US);
+    }
+    CHECK(are_logs_equal(&s));
     uint64_t ended_us = now_us(&s);
     testbed_addf(&s.small, "SET small 1");
     testbed_await(&s.small);
