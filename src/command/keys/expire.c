@@ -5,7 +5,7 @@
 #include "command/argument.h"
 #include "command/command.h"
 #include "command/keys/expiry.h"
-#include "model/keyspace/string.h"
+#include "model/keyspace/string/string.h"
 
 static enum command_result expire_run(struct command_call *call);
 static bool is_past(struct command_call *call);

@@ -6,7 +6,7 @@
 
 #include "base/bytes.h"
 #include "command/command.h"
-#include "model/keyspace/string.h"
+#include "model/keyspace/string/string.h"
 
 #define BITS_PER_BYTE 8u
 #define BITS_OFFSET_ERROR "ERR bit offset is not an integer or out of range"

@@ -1,5 +1,5 @@
-/* The HyperLogLog commands. They work on strings in the format of keyspace/hyperloglog.h. */
-#include "model/keyspace/hyperloglog.h"
+/* The HyperLogLog commands. They work on strings in the format of keyspace/string/hyperloglog.h. */
+#include "model/keyspace/string/hyperloglog.h"
 
 #include "base/protocol/resp_writer.h"
 #include "command/types/collection.h"

@@ -6,7 +6,7 @@
 #define COMMAND_TYPES_SORT_PATTERN_H
 
 #include "command/command.h"
-#include "model/keyspace/string.h"
+#include "model/keyspace/string/string.h"
 #include "model/keyspace/worktable.h"
 
 struct sort_patterns {

@@ -8,7 +8,7 @@
 
 #include "base/bytes.h"
 #include "command/command.h"
-#include "model/keyspace/string.h"
+#include "model/keyspace/string/string.h"
 
 #define STRING_WRONG_TYPE "WRONGTYPE Operation against a key holding the wrong kind of value"
 #define STRING_TOO_LONG "ERR string exceeds maximum allowed size (proto-max-bulk-len)"

@@ -3,7 +3,7 @@
 #define COMMAND_TYPES_STRING_COMPARE_H
 
 #include "command/types/set_options.h"
-#include "model/keyspace/string.h"
+#include "model/keyspace/string/string.h"
 
 /*
  * Finds out in steps whether a comparison holds. An absent string equals nothing. The handler must

@@ -1,7 +1,7 @@
 #include "model/keyspace/bands.h"
 
 #include "base/mem.h"
-#include "model/keyspace/string.h"
+#include "model/keyspace/string/string.h"
 #include "model/keyspace/tree/tree.h"
 #include "model/keyspace/view_local_internal.h"
 

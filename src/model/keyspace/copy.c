@@ -2,7 +2,7 @@
 
 #include "model/data/slot.h"
 #include "model/keyspace/bands.h"
-#include "model/keyspace/string.h"
+#include "model/keyspace/string/string.h"
 #include "model/keyspace/tree/tree.h"
 
 /* Gives `to` the object's pages without reading them, if that is possible. */

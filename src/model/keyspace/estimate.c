@@ -7,7 +7,7 @@
 #include "model/keyspace/bands.h"
 #include "model/keyspace/hash.h"
 #include "model/keyspace/set.h"
-#include "model/keyspace/string.h"
+#include "model/keyspace/string/string.h"
 #include "model/keyspace/zset.h"
 
 #define ROOT_BYTES (16u + BLOCK_HEADER_BYTES)

@@ -13,7 +13,6 @@ keyspace_lib = static_library(
         'estimate.c',
         'hash.c',
         'history.c',
-        'hyperloglog.c',
         'list.c',
         'loans.c',
         'overlay.c',
@@ -21,8 +20,9 @@ keyspace_lib = static_library(
         'set.c',
         'stream/group.c',
         'stream/stream.c',
-        'sparse.c',
-  'string.c',
+        'string/hyperloglog.c',
+        'string/sparse.c',
+        'string/string.c',
         'tree/block.c',
         'tree/tree.c',
         'tree/tree_edit.c',
@@ -39,7 +39,6 @@ keyspace_lib = static_library(
         'zset.c',
     ),
     include_directories: root_inc,
-    implicit_include_directories: false, # This room's string.h must not hide that of the C library.
     dependencies: [data_dep, math_dep],
 )
 keyspace_dep = declare_dependency(

@@ -1,7 +1,7 @@
 #include "model/keyspace/verify.h"
 
 #include "base/list.h"
-#include "model/keyspace/string.h"
+#include "model/keyspace/string/string.h"
 #include "model/keyspace/tree/tree_internal.h"
 #include "model/keyspace/type.h"
 

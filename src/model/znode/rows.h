@@ -6,7 +6,7 @@
 #ifndef ZNODE_ROWS_H
 #define ZNODE_ROWS_H
 
-#include "model/keyspace/string.h"
+#include "model/keyspace/string/string.h"
 #include "model/keyspace/tree/tree.h"
 #include "model/znode/stage.h"
 #include "model/znode/znode.h"

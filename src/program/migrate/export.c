@@ -6,7 +6,7 @@
 #include "command/rdb/stream.h"
 #include "gateway/scripts/libraries.h"
 #include "model/keyspace/hash.h"
-#include "model/keyspace/string.h"
+#include "model/keyspace/string/string.h"
 #include "program/migrate/export_pages.h"
 #include "program/migrate/opcodes.h"
 

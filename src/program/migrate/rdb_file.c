@@ -14,7 +14,7 @@
 #include <stdio.h>
 
 #include "base/crc.h"
-#include "model/keyspace/string.h"
+#include "model/keyspace/string/string.h"
 #include "program/migrate/inspect.h"
 #include "program/migrate/opcodes.h"
 

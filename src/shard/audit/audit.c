@@ -2,7 +2,7 @@
 #include "base/crc.h"
 #include "base/level.h"
 #include "model/keyspace/bands.h"
-#include "model/keyspace/string.h"
+#include "model/keyspace/string/string.h"
 #include "model/keyspace/tree/tree.h"
 #include "shard/shard_internal.h"
 

@@ -8,7 +8,7 @@
  */
 #include "base/level.h"
 #include "model/keyspace/pages.h"
-#include "model/keyspace/string.h"
+#include "model/keyspace/string/string.h"
 #include "model/keyspace/verify.h"
 #include "shard/loading/fill.h"
 #include "shard/standby/standby.h"

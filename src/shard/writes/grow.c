@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/level.h"
 #include "model/keyspace/budget.h"
-#include "model/keyspace/string.h"
+#include "model/keyspace/string/string.h"
 #include "shard/txn/internal.h"
 
 /* A row that is not cached is charged so that this many of them fill an entry's budget. */

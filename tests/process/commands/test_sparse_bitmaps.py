@@ -109,7 +109,7 @@ def test_a_dump_of_redis_is_imported():
     node.stop()
 
 
-@long("src/model/keyspace/sparse.", "src/command/types/bit")
+@long("src/model/keyspace/string/sparse.", "src/command/types/bit")
 def test_replies_are_those_of_redis():
     rng = random.Random(seed())
     commands = []

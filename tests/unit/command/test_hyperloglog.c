@@ -1,7 +1,7 @@
 /* The expected bytes and counts are those of Redis 7.0.15. */
 #include "base/prng.h"
 #include "fake_view.h"
-#include "model/keyspace/hyperloglog.h"
+#include "model/keyspace/string/hyperloglog.h"
 #include "model/keyspace/write_set.h"
 
 #define SPARSE "HYLL\\x01\\x00\\x00\\x00\\x00\\x00\\x00\\x00\\x00\\x00\\x00\\x80"

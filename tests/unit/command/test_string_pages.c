@@ -4,7 +4,7 @@
  */
 #include "base/level.h"
 #include "fake_view.h"
-#include "model/keyspace/string.h"
+#include "model/keyspace/string/string.h"
 #include "model/keyspace/write_set.h"
 
 struct world {

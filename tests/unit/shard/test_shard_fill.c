@@ -1,6 +1,6 @@
 /* These tests give a loading group the records of another, whole, in parts and changed. */
 #include "fill_world.h"
-#include "model/keyspace/string.h"
+#include "model/keyspace/string/string.h"
 
 static struct buf records;
 

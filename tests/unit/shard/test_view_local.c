@@ -1,7 +1,7 @@
 /* What handlers do to rows: objects, the expiry index, counters, flushes, other databases. */
 #include <stdio.h>
 
-#include "model/keyspace/string.h"
+#include "model/keyspace/string/string.h"
 #include "shard_databases.h"
 
 #define NOW_MS 1000u

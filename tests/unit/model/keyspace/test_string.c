@@ -1,6 +1,6 @@
 /* Strings in both forms, compared with an array. */
 #include "base/prng.h"
-#include "model/keyspace/string.h"
+#include "model/keyspace/string/string.h"
 #include "page_view.h"
 
 #define PAGE ((size_t)STRING_PAGE_BYTES)

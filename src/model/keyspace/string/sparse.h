@@ -8,8 +8,8 @@
  * The object's value is the length, the count of those first pages, and then a u32 of the same
  * kind for each directory page. All numbers are little-endian.
  */
-#ifndef KEYSPACE_SPARSE_H
-#define KEYSPACE_SPARSE_H
+#ifndef KEYSPACE_STRING_SPARSE_H
+#define KEYSPACE_STRING_SPARSE_H
 
 #include "model/keyspace/pages.h"
 

@@ -1,4 +1,4 @@
-#include "model/keyspace/hyperloglog.h"
+#include "model/keyspace/string/hyperloglog.h"
 
 #include <math.h>
 

@@ -11,10 +11,10 @@
  *
  * A client can store any bytes under such a header, so nothing here relies on them.
  */
-#ifndef KEYSPACE_HYPERLOGLOG_H
-#define KEYSPACE_HYPERLOGLOG_H
+#ifndef KEYSPACE_STRING_HYPERLOGLOG_H
+#define KEYSPACE_STRING_HYPERLOGLOG_H
 
-#include "model/keyspace/string.h"
+#include "model/keyspace/string/string.h"
 
 #define HYPERLOGLOG_REGISTERS 16384u
 #define HYPERLOGLOG_HEADER_BYTES 16u

@@ -1,4 +1,4 @@
-#include "model/keyspace/sparse.h"
+#include "model/keyspace/string/sparse.h"
 
 #include "base/endian.h"
 

@@ -1,4 +1,4 @@
-#include "model/keyspace/string.h"
+#include "model/keyspace/string/string.h"
 
 #include "base/endian.h"
 #include "base/mem.h"

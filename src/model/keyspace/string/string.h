@@ -6,10 +6,10 @@
  *
  * As in pages.h, changes stay in the handle until they are saved, and the first failure sticks.
  */
-#ifndef KEYSPACE_STRING_H
-#define KEYSPACE_STRING_H
+#ifndef KEYSPACE_STRING_STRING_H
+#define KEYSPACE_STRING_STRING_H
 
-#include "model/keyspace/sparse.h"
+#include "model/keyspace/string/sparse.h"
 
 /* These sizes decide which rows are written, so they are part of LEVEL_PAGES. */
 #define STRING_PAGE_BYTES (8u * KIB)
