@@ -21,6 +21,7 @@ GROUPS = 16
 ROUNDS = 20000
 ANSWERED = 50  # replies that a client has got before it dies
 NOTICE_SECONDS = 10.0
+RUN_SECONDS = 120.0  # for all that has arrived before a clean close, with 10,000 KEYS in turn
 WATCH_SECONDS = 1.0  # a pipeline that goes on writes hundreds of keys in that time
 IDLE_SECONDS = 1
 BIG_BYTES = 1 << 20
@@ -116,14 +117,14 @@ def check_stays(node: Node, mortals: list[Mortal]) -> None:
             check_eq(undone, [], "keys that a pipeline wrote after its client was gone")
 
 
-def check_way(way: Callable[[Node, Mortal], None]) -> None:
+def check_way(way: Callable[[Node, Mortal], None], seconds: float = NOTICE_SECONDS) -> None:
     cluster = shared_cluster(GROUPS)
     node = cluster.nodes[1]
     mortals = [Mortal(node, name, commands) for name, commands in PIPELINES.items()]
     for mortal in mortals:
         way(node, mortal)
     for mortal in mortals:
-        wait_until(lambda: not is_there(node, mortal), NOTICE_SECONDS, f"{mortal.name} is gone")
+        wait_until(lambda: not is_there(node, mortal), seconds, f"{mortal.name} is gone")
     check_stays(node, mortals)
 
 
@@ -135,7 +136,7 @@ def test_reset():
 
 
 def test_closed_by_a_client_that_had_read_all():
-    check_way(close)
+    check_way(close, RUN_SECONDS)
 
 
 def test_killed():

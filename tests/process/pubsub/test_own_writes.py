@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""A tracking client gets the invalidation for its own write right behind the reply, on any node."""
+"""A tracking client gets the invalidation for its own write with the reply, on any node."""
 
 import sys
 
 import helpers  # noqa: F401
-from cluster import keys_of_all_groups, shared_cluster
+from cluster import Cluster, keys_of_all_groups
 from lib import ROOT, check, check_eq, run
 
 sys.path.insert(0, str(ROOT / "tests/differential"))
@@ -12,6 +12,9 @@ from resp import Connection, encode, show  # noqa: E402
 
 WATCHDOG_SECONDS = 120
 FAILING = "redis.call('SET', ARGV[1], 1) return redis.call('LPUSH', ARGV[1], 1)"
+# Other nodes hear of a flush a moment later, and then invalidate all keys. So these come last, and
+# no test has a shared cluster, which is flushed before each.
+FLUSHES = {"FLUSHDB": [["FLUSHDB"]], "a script's flush": [["EVAL", "redis.call('FLUSHDB')", 0]]}
 
 
 def writes_of(key, other):
@@ -24,8 +27,6 @@ def writes_of(key, other):
         "a script": [["EVAL", "redis.call('SET', KEYS[1], 1)", 1, key]],
         "an undeclared key": [["EVAL", "redis.call('SET', ARGV[1], 1)", 1, other, key]],
         "a script that fails": [["EVAL", FAILING, 0, key]],
-        "FLUSHDB": [["FLUSHDB"]],
-        "a script's flush": [["EVAL", "redis.call('FLUSHDB')", 0]],
     }
 
 
@@ -54,20 +55,22 @@ def check_write(node, options, name, commands, key):
     next_reply(client)
     # The read behind the write must not hold its invalidation back.
     send(client, [*commands, ["GET", "later"]])
+    keys = []  # The feed may be faster than the reply.
     for _ in commands:
-        reply, _ = next_reply(client)
-    _, keys = next_reply(client)
+        reply, early = next_reply(client)
+        keys += early
+    keys += next_reply(client)[1]
     what = f"node {node.number} {options}, behind {name} with the reply {show(reply)}"
-    check(key in keys or None in keys, f"{what}: only {keys} were invalidated")
+    check((None if name in FLUSHES else key) in keys, f"{what}: only {keys} were invalidated")
     client.close()
 
 
 def check_cluster(groups):
-    cluster = shared_cluster(groups)
+    cluster = Cluster(3, groups).start()
     key, other, *_ = keys_of_all_groups(16, "own").values()
-    for node in cluster.nodes:
-        for options in [], ["BCAST", "PREFIX", "own"]:
-            for name, commands in writes_of(key, other).items():
+    for name, commands in (writes_of(key, other) | FLUSHES).items():
+        for node in cluster.nodes:
+            for options in [], ["BCAST", "PREFIX", "own"]:
                 check_write(node, options, name, commands, key)
 
 
@@ -80,7 +83,7 @@ def test_sixteen_groups():
 
 
 def test_a_key_that_is_read_again_stays_tracked():
-    cluster = shared_cluster(16)
+    cluster = Cluster(3, 16).start()
     for node in cluster.nodes:
         client = tracking(node)
         send(client, [["GET", "again"], ["SET", "again", 1], ["GET", "again"]])
@@ -94,7 +97,7 @@ def test_a_key_that_is_read_again_stays_tracked():
 
 
 def test_noloop_and_errors_invalidate_nothing():
-    node = shared_cluster(16).nodes[1]
+    node = Cluster(3, 16).start().nodes[1]
     for options, write in (["NOLOOP"], ["SET", "quiet", 1]), ([], ["LPUSH", "quiet", 1]):
         client = tracking(node, *options)
         for words in ["GET", "quiet"], write, ["PING"]:
@@ -104,12 +107,4 @@ def test_noloop_and_errors_invalidate_nothing():
 
 
 if __name__ == "__main__":
-    run(
-        [
-            test_one_group,
-            test_sixteen_groups,
-            test_a_key_that_is_read_again_stays_tracked,
-            test_noloop_and_errors_invalidate_nothing,
-        ],
-        WATCHDOG_SECONDS,
-    )
+    run([test for name, test in globals().items() if name.startswith("test_")], WATCHDOG_SECONDS)

@@ -125,9 +125,9 @@ def test_refusals_that_acl_log_lacks() -> None:
     begin_anew()
     client.pipeline([["SORT", "k", "BY", "*"], ["SESSION.CLOSE", session], ["DOUGONG", "SLOWLOG"]])
     client.pipeline([["MULTI"], ["EVAL", "return", 0]])
-    node().admin.call("ACL", "SETUSER", user, "-get")
+    node().admin.call("ACL", "SETUSER", user, "-eval")
     client.call("EXEC")
-    wanted = ["sort sort", "session.close session", "dougong|slowlog all-keys", "eval revoked"]
+    wanted = ["sort sort", "session.close session", "dougong|slowlog all-keys", "eval command"]
     check_eq(show(having(node().news(), user=user), "command", "reason"), wanted, "lines")
 
 

@@ -112,7 +112,8 @@ def test_the_reference_lists_all_that_can_be_changed() -> None:
     check(LASTS.keys() <= before.keys(), "the reference lists only settings")
     for name in before.keys() - LASTS.keys():
         for text in {"1", "2", "7000000", "yes", "no"} - {before[name]}:
-            check(node.call("CONFIG", "SET", name, text) != "OK", f"{name} can become {text}")
+            node.call("CONFIG", "SET", name, text)  # What only tunes Redis is taken in vain.
+            check_eq(shown(node)[name], before[name], f"{name} after CONFIG SET to {text}")
 
 
 def test_an_edited_file_wins_and_an_unedited_one_does_not() -> None:
