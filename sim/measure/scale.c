@@ -31,7 +31,7 @@ enum phase {
 };
 
 /* Rates are per second. */
-enum figure {
+enum scale_figure {
     MESSAGES_MEAN,
     MESSAGES_MOST,
     SENT_KIB_MEAN,

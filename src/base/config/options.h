@@ -77,7 +77,6 @@ struct options {
     bool only_checks;
     bool forbids_dumps;             /* The file has renamed SYNC or REPLCONF. */
     bool is_zookeeper_plain_closed; /* --port 0 has closed --listen-zookeeper. */
-    uint16_t maxmemory_mask;        /* a bit for each of maxmemory_databases */
     const char *log_format;
     const char *audit_log; /* NULL if not given */
     struct address_list listen[LISTEN_KIND_COUNT];
@@ -90,6 +89,7 @@ struct options {
     uint32_t io_threads; /* including the loop; 0 if not given */
     bool are_io_threads_always_active;
     bool insecure;
+    uint16_t maxmemory_mask;   /* a bit for each of maxmemory_databases */
     uint64_t log_size;         /* bytes; determines log_segment_bytes and log_segments */
     const char *store;         /* one of OPTIONS_STORE_… */
     uint64_t maxmemory;        /* bytes; 0 for no limit */
