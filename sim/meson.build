@@ -90,6 +90,7 @@ sim_lib = static_library(
         'clients/deltas/churn.c',
         'clients/deltas/reader.c',
         'clients/deltas/replayer.c',
+        'clients/bitmaps.c',
         'clients/commit_order.c',
         'clients/deploys.c',
         'clients/own_writes.c',

@@ -4,6 +4,7 @@
 
 #include "sim/checkers/majorities.h"
 #include "sim/clients/backup/restorer.h"
+#include "sim/clients/bitmaps.h"
 #include "sim/clients/busy_groups.h"
 #include "sim/clients/commit_order.h"
 #include "sim/clients/deltas/replayer.h"
@@ -55,6 +56,7 @@ struct run {
     struct deploys deploys;
     struct commit_clients commit_clients;
     struct own_writes own_writes;
+    struct bitmaps bitmaps;
     struct stale_clients stale;
     struct cache cache;
     struct feed_clients feed;

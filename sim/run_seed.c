@@ -135,6 +135,7 @@ static void run_init(struct run *r)
     deploys_init(&r->deploys, &r->workload, plan->has_deploys);
     commit_clients_init(&r->commit_clients, &r->workload, plan_has(plan, WITH(COMMIT_ORDER)));
     own_writes_init(&r->own_writes, &r->workload, plan_has(plan, WITH(TRACKING)));
+    bitmaps_init(&r->bitmaps, &r->workload, plan_has(plan, WITH(BITMAPS)));
     cache_init(&r->cache, &r->workload, &plan->cache);
     feed_clients_init(&r->feed, &r->workload, &plan->feed);
     znodes_init(&r->znodes, &r->workload, &r->faults, &plan->znodes);

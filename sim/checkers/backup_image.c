@@ -8,6 +8,7 @@
 #include "base/protocol/resp_parser.h"
 #include "base/protocol/resp_writer.h"
 #include "command/command.h"
+#include "model/keyspace/string/string.h"
 
 #define COMMAND_BYTES 128u
 #define SERIAL_STEP ((uint64_t)1 << 20) /* No object has so many pages. */
@@ -315,9 +316,18 @@ bool image_hides_fields(const struct image *m, struct bytes name)
            expiry_has_come(object.fields.first_ms, m->now_ms);
 }
 
-void image_put_reads(struct bytes name, bool hides_fields, struct buf *out)
+static bool is_sparse(const struct image *m, struct bytes name)
 {
-    const char *const reads[IMAGE_KEY_READS] = {hides_fields ? "HGETALL" : "DUMP", "PEXPIRETIME"};
+    struct omap_item item;
+    struct object object;
+    return omap_get(&m->objects, name, &item) && is_live(m, &item, &object) &&
+           object.type == OBJECT_TYPE_STRING && string_size_of(&object) > LIMIT_VALUE_BYTES;
+}
+
+void image_put_reads(const struct image *m, struct bytes name, bool hides_fields, struct buf *out)
+{
+    const char *whole = is_sparse(m, name) ? "BITCOUNT" : "DUMP"; /* It is too long for a DUMP. */
+    const char *const reads[IMAGE_KEY_READS] = {hides_fields ? "HGETALL" : whole, "PEXPIRETIME"};
     for (unsigned i = 0; i < IMAGE_KEY_READS; i++) {
         resp_write_array(out, 2);
         resp_write_bulk_text(out, reads[i]);
@@ -349,7 +359,7 @@ static bool is_same_key(struct image *a, struct image *b, struct bytes name)
 {
     struct buf reads;
     buf_init(&reads, SIZE_MAX / 2);
-    image_put_reads(name, image_hides_fields(a, name) || image_hides_fields(b, name), &reads);
+    image_put_reads(a, name, image_hides_fields(a, name) || image_hides_fields(b, name), &reads);
     bool is_same = bytes_equal(image_run(a, name.data[0], buf_bytes(&reads)),
                                image_run(b, name.data[0], buf_bytes(&reads)));
     buf_deinit(&reads);

@@ -53,7 +53,7 @@ struct bytes image_ask(struct image *m, const char *format, ...)
 
 /* Appends IMAGE_KEY_READS commands that show all of an object. `name` is a key of `objects`. */
 #define IMAGE_KEY_READS 2u
-void image_put_reads(struct bytes name, bool hides_fields, struct buf *out);
+void image_put_reads(const struct image *m, struct bytes name, bool hides_fields, struct buf *out);
 /* The DUMP of such a hash changes when its expired fields are purged. */
 bool image_hides_fields(const struct image *m, struct bytes name);
 /* Returns how many keys of the database have not expired. */

@@ -9,7 +9,7 @@
 const char *ban_command(unsigned ban)
 {
     /* No other client may need these. */
-    static const char *const commands[BANS] = {"bitcount",
+    static const char *const commands[BANS] = {"expiretime",
                                                "pfcount",
                                                "geopos",
                                                "geohash",

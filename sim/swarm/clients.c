@@ -231,6 +231,11 @@ void row_commit_order(struct plan *plan, struct prng *p)
     add_groups(plan, prng_chance(p, 800) && !plan_has(plan, WITH(SPLITS)) ? 3 : 1);
 }
 
+void row_bitmaps(struct plan *plan, struct prng *p)
+{
+    add_groups(plan, prng_chance(p, 500) && !plan_has(plan, WITH(SPLITS)) ? 2 : 1);
+}
+
 void row_tracking(struct plan *plan, struct prng *p)
 {
     add_groups(plan, prng_chance(p, 500) && !plan_has(plan, WITH(SPLITS)) ? 2 : 1);

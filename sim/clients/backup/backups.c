@@ -139,7 +139,7 @@ static void compare_database(struct image *m, struct tool *t, uint8_t database, 
         while (keys < COMPARED_KEYS && has_more) {
             has_more = omap_next(&m->objects, &at, &item);
             if (has_more && item.key.data[0] == database) {
-                image_put_reads(item.key, image_hides_fields(m, item.key), reads);
+                image_put_reads(m, item.key, image_hides_fields(m, item.key), reads);
                 names[keys++] = bytes_from(item.key, 1);
             }
         }
