@@ -28,6 +28,7 @@ def test_nodes_without_a_replica_list_its_keys():
         return lines == [wanted] * len(cluster.nodes)
 
     with cluster.nodes[0].client() as client:
+        client.call("FLUSHALL")  # The start has written a key to each group.
         client.pipeline([c for db in range(DATABASES) for c in (("SELECT", db), ("SET", db, 1))])
         wait_until(lambda: all_list(DATABASES), SETTLE_SECONDS, "each node lists each database")
         cluster.nodes[-1].stop()
