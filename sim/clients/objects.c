@@ -139,7 +139,10 @@ static void ask_key_set(struct object_client *c, struct key_set *f, struct buf *
         pick_for_keeper(o, a);
     } else if (c->final_left > 0) {
         a->request = model_read_whole(&f->states[f->sure], (c->final_left - 1) % MODEL_KEYS, 1);
-        a->has_expired = f->sure_us + EXPIRED_US < o->world->now_us;
+        /* An expiry that was set while the clocks were ahead lies that much further off. */
+        uint64_t ahead_us =
+            o->world->time_right_us != 0 ? (uint64_t)o->world->clock_most_ms * MS_US : 0;
+        a->has_expired = f->sure_us + EXPIRED_US + ahead_us < o->world->now_us;
     } else {
         unsigned key = prng_chance(&o->prng, 100) ? MODEL_BRIEF_KEY : f->hot_key;
         a->request = model_pick_read(&f->states[f->sure], &o->prng, key);
