@@ -16,7 +16,7 @@ static void note_point(void *ctx, const struct coverage_point *point)
     s->found = strcmp(point->what, s->what) == 0 ? point : s->found;
 }
 
-static uint64_t count_of(const char *what)
+uint64_t times_reached(const char *what)
 {
     struct search s = {.what = what};
     reached_each(note_point, &s);
@@ -27,10 +27,10 @@ static uint64_t count_of(const char *what)
 struct repeats repeats_so_far(void)
 {
     return (struct repeats){
-        .requests = count_of("router: no answer, sent again"),
-        .pieces = count_of("consensus: pieces of an entry asked for again"),
-        .appends = count_of("consensus: entries are sent again"),
-        .refusals = count_of("consensus: entries are refused"),
+        .requests = times_reached("router: no answer, sent again"),
+        .pieces = times_reached("consensus: pieces of an entry asked for again"),
+        .appends = times_reached("consensus: entries are sent again"),
+        .refusals = times_reached("consensus: entries are refused"),
     };
 }
 

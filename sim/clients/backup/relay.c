@@ -3,6 +3,8 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "sim/checkers/excuses.h"
+#include "sim/checkers/repeats.h"
 #include "sim/clients/client.h"
 
 #define KEYS 8u
@@ -138,7 +140,11 @@ unsigned relay_judge(const struct relay *r, struct image *m, unsigned done)
         world_fail(r->tool.world, "a backup lacks step %u, which was done before it began", count);
     }
     for (unsigned step = count; step <= r->done; step++) {
-        if (kind_of(r, step) != KIND_SCRIPT && has_step(m, kind_of(r, step), step)) {
+        enum kind kind = kind_of(r, step);
+        if (kind != KIND_SCRIPT && has_step(m, kind, step) &&
+            !excuse_if(EXCUSE_LATER_USERS,
+                       kind == KIND_USER &&
+                           times_reached("backup: the users are those from behind the cut") > 0)) {
             world_fail(r->tool.world, "a backup has step %u without step %u", step, count);
         }
     }

@@ -195,12 +195,38 @@ static enum status read_ancestry(struct take *t)
     return decoder_is_done(&d) ? STATUS_OK : client_refuse_reply(t->link);
 }
 
+/*
+ * Users may change without a pause, as where each job gets one. After half of the patience, the
+ * backup has those from just behind its cut, which miss no change that was answered before it.
+ */
+static enum status read_after_cut(struct take *t, struct backup_catalog *inout_catalog)
+{
+    struct backup_catalog before = *inout_catalog;
+    uint64_t now_ms = t->link->now_ms(t->link);
+    bool takes_later_users = t->later_users_ms != 0 && now_ms >= t->later_users_ms;
+    if (takes_later_users) {
+        reached("backup: the users are those from behind the cut");
+        buf_clear(&t->catalog, SIZE_MAX);
+    }
+    enum status s =
+        backup_catalog_read(t->link, inout_catalog, takes_later_users ? &t->catalog : NULL);
+    if (s == STATUS_OK && takes_later_users) {
+        before.users_version = inout_catalog->users_version;
+    }
+    if (s != STATUS_OK || backup_catalog_is_same(before, *inout_catalog)) {
+        return s;
+    }
+    if (t->later_users_ms == 0 && before.users_version != inout_catalog->users_version) {
+        t->later_users_ms = now_ms + t->retry.patience_ms / 2;
+    }
+    return error_set(&t->link->error, STATUS_BUSY, "users or functions change all the time");
+}
+
 /* The metadata group takes no part in transactions, so it is read before and after (BACKUP-4). */
 static enum status cut(void *context)
 {
     struct take *t = context;
-    struct backup_catalog before = {0};
-    struct backup_catalog after = {0};
+    struct backup_catalog catalog = {0};
     buf_clear(&t->catalog, SIZE_MAX);
     /* On spent disks, a new leader answers a probe only once BEGIN has let it log (BACKUP-10). */
     enum status s = begin(t);
@@ -208,18 +234,15 @@ static enum status cut(void *context)
     if (s == STATUS_OK && !t->manifest.has_catalog) {
         return freeze(t);
     }
-    s = s == STATUS_OK ? backup_catalog_read(t->link, &before, &t->catalog) : s;
+    s = s == STATUS_OK ? backup_catalog_read(t->link, &catalog, &t->catalog) : s;
     s = s == STATUS_OK ? freeze(t) : s;
     s = s == STATUS_OK ? backup_settings_read(t->link, &t->manifest) : s;
-    s = s == STATUS_OK ? backup_catalog_read(t->link, &after, NULL) : s;
-    if (s == STATUS_OK && !backup_catalog_is_same(before, after)) {
-        return error_set(&t->link->error, STATUS_BUSY, "users or functions change all the time");
-    }
+    s = s == STATUS_OK ? read_after_cut(t, &catalog) : s;
     if (s != STATUS_OK || !has_ancestry(t)) {
         return s;
     }
     /* A standby may be between two cuts, and have a change that was taken back (SWITCH-4). */
-    t->catalog_versions = after.users_version + after.libraries_version;
+    t->catalog_versions = catalog.users_version + catalog.libraries_version;
     return read_ancestry(t);
 }
 
@@ -262,6 +285,7 @@ static void fill_manifest(struct take *t)
 
 enum status take_cut(struct take *t)
 {
+    t->later_users_ms = 0;
     enum status s = client_persist(&t->retry, cut, t);
     s = s == STATUS_OK && t->every_ms > 0 ? client_persist(&t->retry, sum_catalog, t) : s;
     if (s == STATUS_OK) {

@@ -2,6 +2,7 @@
 """`dougong backup` takes one moment of a serving cluster, which then fits one of any shape."""
 
 import contextlib
+import itertools
 import random
 import shutil
 import subprocess
@@ -10,6 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import helpers  # noqa: F401
+from distant import Distant
 from lib import check, check_eq, die_with_parent, long, run, sample_or_all, temp_dir, wait_until
 from load import info, value_of
 from members import SETTLE_SECONDS, VERB_SECONDS, Members, Dataset, check_says
@@ -251,6 +253,31 @@ def test_names_that_take_turns_do_not_cut_a_chain() -> None:
         for file, base in (monday, sunday), (tuesday, monday):
             node.verb("backup", file, "--since", base)
             check_says(node.verb("backup", sunday, "--since", file, status=1), "may build on")
+
+
+@long("src/program/backup/take.c")
+def test_users_that_change_without_a_pause() -> None:
+    with Distant(3, 4) as cluster, ThreadPoolExecutor() as pool:
+        first, second, _ = cluster.start().nodes
+        cluster.links(70)
+        done = threading.Event()
+
+        def change_users() -> None:
+            for number in itertools.takewhile(lambda _: not done.is_set(), itertools.count()):
+                check_eq(first.call("ACL", "SETUSER", f"job{number}"), "OK", "ACL SETUSER")
+
+        check_eq(first.call("ACL", "SETUSER", "early"), "OK", "ACL SETUSER")
+        changes = pool.submit(change_users)
+        file = Path(temp_dir(), "users.dgb")
+        try:
+            second.verb("backup", file)
+        finally:
+            done.set()
+        changes.result()
+        cluster.kill_all()
+    restored = Members(1).start().nodes[0]
+    restored.verb("restore", file)
+    check({b"early", b"job0"} <= set(restored.call("ACL", "USERS")), "the restored users")
 
 
 def test_refusals() -> None:
