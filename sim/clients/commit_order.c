@@ -7,6 +7,7 @@
 
 #define PURPOSE_COMMITS 0x636f6d6d697400u
 #define LISTENERS_CLIENT (SIM_CLIENTS_MAX - 1)
+#define SMALL_STEP_MS 2000
 #define BEAT_US (400 * MS_US)
 #define PATIENCE_US (6 * SECOND_US)
 #define BATCH_MAX 3u
@@ -41,13 +42,20 @@ struct commit {
     unsigned keys[2];
     int64_t counts[2]; /* after it, as its reply or a listener has shown; or UNKNOWN */
     uint64_t time_us;  /* 0 if it is not known, or may be from before a step of the time */
-    uint64_t era;      /* world.time_right_us when it was sent */
+    uint64_t era;      /* when it was sent */
     bool is_told;
 };
 
 static struct world *world_of(const struct commit_clients *c)
 {
     return c->workload->world;
+}
+
+/* Only times of one era must rise. Small steps of the clocks begin no new one (TIME-2). */
+static uint64_t era_of(const struct commit_clients *c)
+{
+    const struct world *w = world_of(c);
+    return w->clock_most_ms - w->clock_least_ms <= SMALL_STEP_MS ? 0 : w->time_right_us;
 }
 
 static uint32_t commit_count(const struct commit_clients *c)
@@ -136,7 +144,7 @@ static void add_commit(struct commit_writer *w)
         .key_count = (unsigned)prng_between(&c->prng, 1, 2),
         .keys = {(unsigned)prng_below(&c->prng, COMMIT_KEYS)},
         .counts = {UNKNOWN, UNKNOWN},
-        .era = world_of(c)->time_right_us,
+        .era = era_of(c),
     };
     commit.keys[1] = (commit.keys[0] + 1) % COMMIT_KEYS;
     if (commit.kind == COMMIT_READING_SCRIPT && c->workload->options.has_full_disks) {
@@ -218,7 +226,7 @@ static void take_reply(struct commit_writer *w, uint32_t number, struct bytes re
     bool has_time = commit->kind == COMMIT_MULTI ? asker_take(&reply).type == RESP_TYPE_ARRAY
                                                  : commit->kind != COMMIT_NONE;
     uint64_t time_us = has_time ? take_time(&reply) : 0;
-    if (commit->era == world_of(c)->time_right_us && w->asker.sent_us >= commit->era) {
+    if (commit->era == era_of(c) && w->asker.sent_us >= commit->era) {
         commit->time_us = time_us;
     }
     for (unsigned i = 0; i < commit->key_count; i++) {

@@ -297,6 +297,7 @@ unit_tests = {
         'cluster_mode',
         'far_reads',
         'stalls',
+        'told_time',
         'ensemble',
         'script_chains',
         'sockets',
