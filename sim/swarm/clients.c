@@ -119,8 +119,11 @@ void row_combined(struct plan *plan, struct prng *p)
 void row_pieces(struct plan *plan, struct prng *p)
 {
     bool is_far = plan->layout.kind > LAYOUT_ZONES;
-    uint64_t least = plan_has(plan, WITH(MANY_GROUPS)) ? 2 : 1;
-    if (is_far && plan_has(plan, WITH(STREAMS) | WITH(MANY_GROUPS))) {
+    bool has_streams = plan_has(plan, WITH(STREAMS));
+    bool has_many = plan_has(plan, WITH(MANY_GROUPS));
+    uint64_t least = has_many ? 2 : 1;
+    /* Otherwise ordinary commands lock their database more often than it can be locked. */
+    if ((is_far && (has_streams || has_many)) || (has_streams && has_many)) {
         least = 6;
     } else if (is_far && plan_has(plan, WITH(WAITERS))) {
         least = 3;
