@@ -299,6 +299,9 @@ enum status take_cut(struct take *t)
 static enum status write_records(struct take *t)
 {
     enum status s = backup_writer_add(t->writer, buf_bytes(&t->records), &t->link->error);
+    if (s == STATUS_UNSUPPORTED && t->manifest.level <= LEVEL_NEWEST) {
+        s = error_set(&t->link->error, STATUS_CORRUPT, "a node sends records that are damaged");
+    }
     if (s == STATUS_OK && t->options.base != NULL) {
         s = backup_versions_check(&t->versions, buf_bytes(&t->records), &t->link->error);
     }
