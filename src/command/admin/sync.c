@@ -16,6 +16,7 @@ const struct command command_table_sync[] = {
         .name = "replconf",
         .handler = replconf_run,
         .arity = -1,
+        .syntax = "[option value ...]",
         .flags = COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_STALE_OK | COMMAND_ALLOW_BUSY,
         .section = SECTION_SERVER,
         .since = "3.0.0",

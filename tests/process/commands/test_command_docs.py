@@ -30,6 +30,7 @@ OURS = {
     "hotkeys": "It is another command than that of Redis 8.",
     "hsetex": "It has NX and XX of Valkey, which gives numfields a key spec.",
     "multi": "It has STRICT.",
+    "replconf": "Redis describes none of its arguments.",
     "script|debug": "It accepts only NO.",
     "set": "A digest is no integer.",
     "xadd": "It has KEEPREF of Redis 8, but not IDMP.",
