@@ -159,8 +159,13 @@ def texts_in(reply):
 
 
 def is_double(text):
-    """Smaller integers are written alike, and may have more digits than a double."""
-    return not text.lstrip(b"-").isdigit() or abs(float(text)) >= 1e17
+    """Smaller integers are written alike. A large one may be a member that no score looks like."""
+    digits = text.lstrip(b"-")
+    if not digits.isdigit():
+        return True
+    if int(digits) <= 2**62:
+        return int(digits) >= 10**17 and float(digits) == int(digits)
+    return len(digits.rstrip(b"0")) <= 17
 
 
 def shortened(reference, subject):
