@@ -276,7 +276,7 @@ def test_users_that_change_without_a_pause() -> None:
         changes.result()
         cluster.kill_all()
     restored = Members(1).start().nodes[0]
-    restored.verb("restore", file)
+    restored.verb("restore", file, "--flush")
     check({b"early", b"job0"} <= set(restored.call("ACL", "USERS")), "the restored users")
 
 
