@@ -151,36 +151,28 @@ def comparer_of(command):
     return BY_COMMAND.get(name, exact)
 
 
-def texts_in(reply):
-    kind, value = reply
-    if isinstance(value, list):
-        return [text for element in value for text in texts_in(element)]
-    return [value] if kind in "$," and value else []
-
-
-def is_double(text):
-    """Smaller integers are written alike. A large one may be a member that no score looks like."""
-    digits = text.lstrip(b"-")
-    if not digits.isdigit():
-        return True
-    if int(digits) <= 2**62:
-        return int(digits) >= 10**17 and float(digits) == int(digits)
-    return len(digits.rstrip(b"0")) <= 17
+def is_short_form(text, long):
+    """Smaller integers are written alike, and may have more digits than a double."""
+    if not (text and DOUBLE.fullmatch(text)) or text.endswith(b".0"):
+        return False
+    is_double = not text.lstrip(b"-").isdigit() or abs(float(text)) >= 1e17
+    return is_double and b"%.17g" % float(text) == long
 
 
 def shortened(reference, subject):
     """Redis 7.0 writes a double with 17 digits. Where the subject has the same number in the
     shortest form, as later versions do, that takes its place."""
-    doubles = [text for text in texts_in(subject) if DOUBLE.fullmatch(text)]
-    short = {b"%.17g" % float(text): text for text in doubles if is_double(text)}
-
-    def rewritten(reply):
-        kind, value = reply
-        if isinstance(value, list):
-            return kind, list(map(rewritten, value))
-        return kind, short.get(value, value) if kind in "$," else value
-
-    return rewritten(reference)
+    (kind, value), (other_kind, other) = reference, subject
+    if isinstance(value, list) and isinstance(other, list) and len(value) == len(other):
+        return kind, list(map(shortened, value, other))
+    if kind not in "$," or kind != other_kind or not value or not other:
+        return reference
+    # The scripts show the replies that they get within a text, each in quotes.
+    parts, others = value.split(b'"'), other.split(b'"')
+    is_same = len(parts) == len(others) and all(
+        long == text or is_short_form(text, long) for long, text in zip(parts, others)
+    )
+    return subject if is_same else reference
 
 
 def are_same(command, reference, subject):

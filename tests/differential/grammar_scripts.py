@@ -126,7 +126,7 @@ class Script:
         g = self.g
         g.family = b"string"
         source, target = self.word(g.key()), self.word(g.key())
-        value = g.pick(["cjson.encode(#r)", "cmsgpack.pack(n, 'x')", "n / 3", "n * 2^40", "n + 1"])
+        value = g.pick(["cjson.encode(#r)", "cmsgpack.pack(n, 'x')", "n / 4", "n * 2^40", "n + 1"])
         self.lines.append(f"do local n = tonumber(redis.pcall('STRLEN', {source})) or -1")
         self.keep(f"redis.call('{g.pick(['SET', 'APPEND'])}', {target}, {value})")
         self.lines.append("end")
