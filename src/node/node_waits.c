@@ -119,6 +119,11 @@ struct shard_waiters node_waiters_of(void *owner,
     if (node->waits == NULL || group == NODE_GROUP_METADATA) {
         return (struct shard_waiters){0};
     }
+    if (waits_has_queues(node->waits)) {
+        buf_clear(name, SIZE_MAX);
+        awaited_stream_prefix(name, database, &key);
+        stage = waits_stage_of_all(node->waits, buf_bytes(name));
+    }
     for (enum object_type type = OBJECT_TYPE_STRING;
          type < OBJECT_TYPE_END && waits_has_queues(node->waits);
          type++) {

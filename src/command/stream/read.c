@@ -60,6 +60,7 @@ struct stream_read {
     const struct bytes *group; /* NULL for XREAD; the consumer follows it */
     uint64_t most;             /* entries of each stream */
     int64_t block_ms;
+    int64_t began_ms;  /* when the wait began, or 0 (WAIT-8) */
     size_t timeout_at; /* 0 unless BLOCK has a number */
     bool resolves;     /* These two say what the gateway has put in its place. */
     bool has_slept;
@@ -125,7 +126,7 @@ static bool parse_streams(struct command_call *call, size_t at, struct stream_re
 static bool parse_timeout(struct command_call *call, size_t at, struct stream_read *r)
 {
     r->resolves = bytes_equal_text(call->args[at], STREAM_READ_RESOLVES);
-    r->has_slept = bytes_equal_text(call->args[at], BLOCKING_HAS_SLEPT);
+    r->has_slept = blocking_has_slept(call, call->args[at], &r->began_ms);
     r->timeout_at = r->resolves || r->has_slept ? 0 : at;
     return r->timeout_at == 0 || argument_timeout(call, call->args[at], &r->block_ms);
 }
@@ -271,7 +272,9 @@ static bool open_stream(struct reading *g, struct stream_access *a, struct bytes
     if (!g->r.has_slept || g->r.group != NULL) {
         return stream_begin(a, g->call, key);
     }
+    g->call->view->past_ms = (uint64_t)g->r.began_ms;
     enum status status = view_get(g->call->view, key, &object);
+    g->call->view->past_ms = 0;
     if (status == STATUS_NOT_CACHED) {
         a->c.stop = COMMAND_NOT_CACHED;
         return false;

@@ -152,7 +152,7 @@ static const char *read_timeout(struct bytes text, uint64_t *out_ms)
 {
     struct float80 seconds = {0};
     if (!number_float_parse(text, &seconds)) {
-        return BLOCKING_ERROR_TIMEOUT;
+        return BLOCKING_ERROR_TIMEOUT_START " float or out of range";
     }
     return float80_ceil(float80_multiply(seconds, 1000), out_ms) ? NULL : "ERR timeout is negative";
 }
@@ -202,14 +202,7 @@ const char *blocking_pop_read(const struct command *command,
     return error != NULL ? error : read_timeout(args[out_pop->timeout_at], &out_pop->timeout_ms);
 }
 
-/* A late pop counts as made before the expiry, so no other key may show when it really was. */
-static bool has_one_key(const struct command *command, const struct blocking_pop *pop)
-{
-    return plain_of(command)->shape == SHAPE_MOVE ? pop->most == 0 : pop->key_count == 1;
-}
-
-/* Returns true if the timeout is BLOCKING_HAS_SLEPT, with or without a time. */
-static bool read_slept(const struct command_call *call, struct bytes timeout, int64_t *out_ms)
+bool blocking_has_slept(const struct command_call *call, struct bytes timeout, int64_t *out_ms)
 {
     struct bytes mark = bytes_of_text(BLOCKING_HAS_SLEPT);
     return bytes_has_prefix(timeout, mark) &&
@@ -307,14 +300,19 @@ static enum command_result blocking_run(struct command_call *call)
     struct blocking_pop pop;
     int64_t began_ms = 0;
     const char *error = read_shape(call->command, call->args, call->arg_count, &pop);
-    bool has_slept = read_slept(call, call->args[pop.timeout_at], &began_ms);
+    bool has_slept = blocking_has_slept(call, call->args[pop.timeout_at], &began_ms);
     if (error == NULL && !has_slept) {
         error = read_timeout(call->args[pop.timeout_at], &pop.timeout_ms);
     }
     if (error != NULL) {
         return command_fail(call, error);
     }
-    call->view->past_ms = has_one_key(call->command, &pop) ? (uint64_t)began_ms : 0;
+    /* Only the source of a move is seen as it was. This look removes an expired destination. */
+    if (began_ms != 0 && plain_of(call->command)->shape == SHAPE_MOVE && pop.most != 0 &&
+        view_get(call->view, call->args[2], &(struct object){0}) == STATUS_NOT_CACHED) {
+        return COMMAND_NOT_CACHED;
+    }
+    call->view->past_ms = (uint64_t)began_ms;
     enum command_result result = pop_first(call, &pop, has_slept);
     call->view->past_ms = 0;
     return result;

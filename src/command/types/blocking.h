@@ -23,12 +23,16 @@ struct blocking_pop {
  * passes over keys that have got another type meanwhile, because in Redis those wake nobody.
  *
  * From LEVEL_LATE_POPS the time at which the wait began may follow, in decimal milliseconds. The
- * handler then also pops from its only key if that has expired since (WAIT-8).
+ * handler then also takes from a key that has expired since (WAIT-8).
  */
 #define BLOCKING_HAS_SLEPT "\xffslept"
 #define BLOCKING_HAS_SLEPT_BYTES (sizeof BLOCKING_HAS_SLEPT "18446744073709551615")
-#define BLOCKING_ERROR_TIMEOUT "ERR timeout is not a float or out of range"
+/* A group below that level answers with an error that begins so, to pops and to reads of streams.
+ */
+#define BLOCKING_ERROR_TIMEOUT_START "ERR timeout is not a"
 
+/* Returns true if the timeout is BLOCKING_HAS_SLEPT. Sets *out_ms only if a time follows. */
+bool blocking_has_slept(const struct command_call *call, struct bytes timeout, int64_t *out_ms);
 /* Parses the arguments of a blocking pop. Returns an error text, or NULL. */
 const char *blocking_pop_read(const struct command *command,
                               const struct bytes *args,

@@ -269,7 +269,7 @@ static bool pop_narrowly(struct session_block *b, const struct txn_command *c)
 static struct bytes write_slept(struct session_block *b)
 {
     const struct server *s = b->request->session->server;
-    if (is_of_pipelines(b) || s->level < LEVEL_LATE_POPS || b->has_met_older_group) {
+    if (s->level < LEVEL_LATE_POPS || b->has_met_older_group) {
         return bytes_of_text(BLOCKING_HAS_SLEPT);
     }
     uint64_t began_ms = env_time_ms(s->env) - (env_now_us(s->env) - b->began_us) / MS_US;
@@ -382,8 +382,8 @@ static void after_pop(struct session_block *b, const struct resp_value *reply)
 {
     bool is_nil = resp_value_is_null(reply);
     bool is_transient = reply_kind_of(buf_bytes(&b->request->reply)) == REPLY_TRANSIENT;
-    if (reply->type == RESP_TYPE_ERROR && bytes_equal_text(reply->text, BLOCKING_ERROR_TIMEOUT) &&
-        !b->has_met_older_group) {
+    if (reply->type == RESP_TYPE_ERROR && !b->has_met_older_group &&
+        bytes_has_prefix(reply->text, bytes_of_text(BLOCKING_ERROR_TIMEOUT_START))) {
         b->has_met_older_group = true;
         if (b->is_interrupted || b->request->session->is_gone) {
             finish_empty(b);

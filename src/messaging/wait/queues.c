@@ -135,16 +135,32 @@ void waits_filled(struct waits *w, struct bytes name)
     }
 }
 
-enum wait_stage waits_stage(const struct waits *w, struct bytes name)
+static enum wait_stage stage_of(const struct wait_queue *q)
 {
-    const struct wait_queue *q = omap_get_pointer(&w->queues, name);
-    if (q == NULL) {
-        return WAIT_NOBODY;
-    }
     if (q->promised + q->passing > 0 || q->is_unknown || !list_is_empty(&q->link)) {
         return WAIT_WAKING;
     }
     return q->count > q->queued.count ? WAIT_PASSED_OVER : WAIT_ASLEEP;
+}
+
+enum wait_stage waits_stage(const struct waits *w, struct bytes name)
+{
+    const struct wait_queue *q = omap_get_pointer(&w->queues, name);
+    return q != NULL ? stage_of(q) : WAIT_NOBODY;
+}
+
+enum wait_stage waits_stage_of_all(const struct waits *w, struct bytes prefix)
+{
+    const struct omap_node *at = NULL;
+    struct omap_item item;
+    enum wait_stage stage = omap_get(&w->filled, prefix, &item) ? WAIT_WAKING : WAIT_NOBODY;
+    bool has_more = omap_seek_at(&w->queues, prefix, &at, &item);
+    while (has_more && stage != WAIT_WAKING && bytes_has_prefix(item.key, prefix)) {
+        enum wait_stage of_queue = stage_of(omap_pointer_of(&item));
+        stage = MAX(stage, of_queue);
+        has_more = omap_next(&w->queues, &at, &item);
+    }
+    return stage;
 }
 
 /* The queues are found only once in a turn, because a key may have many, and many writes. */

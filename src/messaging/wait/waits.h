@@ -124,6 +124,8 @@ enum wait_stage {
 };
 /* Tells how far this leader's waiters for a name have come. */
 enum wait_stage waits_stage(const struct waits *w, struct bytes name);
+/* Returns the furthest stage among the names that begin with the prefix. */
+enum wait_stage waits_stage_of_all(const struct waits *w, struct bytes prefix);
 /* Says that more may be available under a name. It is looked at by the next waits_flush. */
 void waits_filled(struct waits *w, struct bytes name);
 /* Says the same of all names that begin with the prefix. */

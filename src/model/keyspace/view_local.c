@@ -237,10 +237,15 @@ struct blob *view_local_large(const struct view_local *v, struct bytes bytes)
 
 /* ---- keys ------------------------------------------------------------------------------------ */
 
+static bool has_expired_by(const struct view_local *v, const struct object *o, uint64_t time_ms)
+{
+    return object_is_expired(o, v->base.past_ms != 0 ? MIN(v->base.past_ms, time_ms) : time_ms);
+}
+
 /* Returns true if this is a read and the object has expired by the leader's clock. */
 static bool is_due(const struct view_local *v, const struct object *o)
 {
-    return v->operations == NULL && object_is_expired(o, v->wall_ms);
+    return v->operations == NULL && has_expired_by(v, o, v->wall_ms);
 }
 
 bool local_has_lock(const struct view_local *v, struct bytes key)
@@ -319,11 +324,6 @@ static void count_expired(struct view_local *v, enum touch_kind kind, const stru
     v->stats->expired_subkeys += kind == TOUCH_EMPTIED ? o->fields.count : 0;
 }
 
-static bool is_gone(const struct view_local *v, const struct object *o)
-{
-    return object_is_expired(o, v->base.past_ms != 0 ? MIN(v->base.past_ms, v->now_ms) : v->now_ms);
-}
-
 static enum status local_get(struct view *view, struct bytes key, struct object *out_object)
 {
     struct view_local *v = local_of(view);
@@ -336,7 +336,7 @@ static enum status local_get(struct view *view, struct bytes key, struct object 
     if (s != STATUS_OK) {
         return s;
     }
-    bool has_expired = is_gone(v, &object);
+    bool has_expired = has_expired_by(v, &object, v->now_ms);
     /* Group time passes an expiry without an operation. */
     note_change(v, has_expired ? VERSION_UNKNOWN : object.version);
     if ((has_expired || is_due(v, &object)) && local_has_lock(v, key)) {
@@ -375,7 +375,7 @@ static enum status local_put(struct view *view, struct bytes key, const struct o
     if (s != STATUS_OK && s != STATUS_NOT_FOUND) {
         return s;
     }
-    bool is_there = s == STATUS_OK && !is_gone(v, &old);
+    bool is_there = s == STATUS_OK && !has_expired_by(v, &old, v->now_ms);
     struct object row = *object;
     object_hide_due_fields(&row, v->now_ms); /* Effects may be of an earlier time. */
     if (tree_lacks_size(&row) && is_there && v->execution.has_leaf_sizes &&

@@ -24,11 +24,6 @@ static bool owns(const struct shard *s, struct bytes key)
     return slot >= shard_range(s).first && slot < shard_range(s).end;
 }
 
-static bool may_pop_late(const struct shard *s, const struct awaited_key *awaited)
-{
-    return s->state.level >= LEVEL_LATE_POPS && awaited->type != OBJECT_TYPE_STREAM;
-}
-
 /* Returns false if a row is not cached. A fetch that is not NULL gets all rows up to that one. */
 static bool count(struct shard *s,
                   const struct awaited_key *awaited,
@@ -44,7 +39,7 @@ static bool count(struct shard *s,
             ? STATUS_OK
             : awaited_count(&v->base, awaited, &available->count, &available->is_wrong);
     bool has_expired = false;
-    if (status == STATUS_OK && available->count == 0 && may_pop_late(s, awaited) &&
+    if (status == STATUS_OK && available->count == 0 && s->state.level >= LEVEL_LATE_POPS &&
         view_local_has_expired(v, awaited->key, &has_expired) == STATUS_OK && has_expired) {
         v->base.past_ms = 1;
         status = awaited_count(&v->base, awaited, &available->count, &(bool){false});

@@ -176,20 +176,39 @@ def test_a_pipeline_of_signals_wakes_one_waiter_each() -> None:
     check_eq([waiter.read()[1] for waiter in waiters], signals, "the pops")
 
 
+def test_a_deletion_does_not_come_between_an_entry_and_its_reader() -> None:
+    cluster = Cluster(groups=GROUPS, more=PATIENT).start()
+    reads = [("XREAD", "BLOCK", 0, "STREAMS", KEY, "$")]
+    reads.append(("XREADGROUP", "GROUP", "g", "c", "BLOCK", 0, "STREAMS", KEY, ">"))
+    for node, other, read in itertools.product(cluster.nodes, cluster.nodes, reads):
+        call(other, "XGROUP", "CREATE", KEY, "g", "$", "MKSTREAM")
+        (waiter,) = line_up([node], *read)
+        with waiter, other.client(WAIT_SECONDS) as client:
+            check_eq(client.pipeline([("XADD", KEY, 1, "f", "v"), ("DEL", KEY)])[-1], 1, "DEL")
+            check_eq(waiter.read(), [[KEY.encode(), [[b"1-0", [b"f", b"v"]]]]], read[0])
+
+
 def test_a_signal_that_expires_in_a_stall_or_a_failover_still_wakes() -> None:
     """python-redis-lock and django-cacheops give their signals one second to live."""
     cluster = Cluster(groups=GROUPS, more=PATIENT).start()
-    unlock = "redis.call('LPUSH', KEYS[1], 'x') redis.call('PEXPIRE', KEYS[1], ARGV[1])"
-    for pop, reply, kills_leader in [
-        (("BLPOP", KEY, 0), [KEY.encode(), b"x"], False),
-        (("BRPOPLPUSH", KEY, KEY, 0), b"x", False),
-        (("BLPOP", KEY, 0), [KEY.encode(), b"x"], True),
+    unlock = "redis.call(unpack(ARGV, 2)) redis.call('PEXPIRE', KEYS[1], ARGV[1])"
+    push, popped, near = ("LPUSH", KEY, "x"), [KEY.encode(), b"x"], f"{{{KEY}}}near"
+    add, entries = ("XADD", KEY, 1, "f", "v"), [[KEY.encode(), [[b"1-0", [b"f", b"v"]]]]]
+    for pop, write, reply, kills_leader in [
+        (("BLPOP", KEY, 0), push, popped, False),
+        (("BLPOP", near, KEY, 0), push, popped, False),
+        (("BLPOP", KEY, OTHER_KEY, 0), push, popped, False),
+        (("BRPOPLPUSH", KEY, KEY, 0), push, b"x", False),
+        (("BRPOPLPUSH", KEY, near, 0), push, b"x", False),
+        (("XREAD", "BLOCK", 0, "STREAMS", KEY, "$"), add, entries, False),
+        (("XREAD", "BLOCK", 0, "STREAMS", near, KEY, "$", "$"), add, entries, False),
+        (("BLPOP", KEY, 0), push, popped, True),
     ]:
         leader = leader_of(cluster, KEY)
         node, other = others(cluster, leader)
         (waiter,) = line_up([node], *pop)
         node.process.send_signal(signal.SIGSTOP)
-        call(leader, "EVAL", unlock, 1, KEY, int(1000 * (PROMISE_SECONDS + 0.1)))
+        call(leader, "EVAL", unlock, 1, KEY, int(1000 * (PROMISE_SECONDS + 0.1)), *write)
         wait_until(lambda n=leader: call(n, "EXISTS", KEY) == 0, WAIT_SECONDS, "the expiry")
         time.sleep(2 * EXPIRY_TICK_SECONDS)
         if kills_leader:
@@ -198,6 +217,7 @@ def test_a_signal_that_expires_in_a_stall_or_a_failover_still_wakes() -> None:
         with waiter:
             check_eq(waiter.read(), reply, f"{pop} after the expiry")
         check_eq(call(other, "BLPOP", KEY, 0.01), None, "a pop that began after the expiry")
+        call(other, "DEL", near)
 
 
 def test_gateways_without_a_replica() -> None:
