@@ -56,6 +56,32 @@ void command_refuse_budget(struct buf *reply, uint64_t budget)
                       BUDGET_HELD_FACTOR * budget);
 }
 
+/* An argument that is no key takes only its place in the lists of arguments. */
+#define PLAIN_ARGUMENT_BYTES 32u
+
+uint64_t command_weight(const struct command *command, const struct bytes *args, size_t arg_count)
+{
+    size_t keys = command_key_count(command, args, arg_count);
+    uint64_t bytes = keys * MEMORY_ARGUMENT_BYTES + (arg_count - keys) * PLAIN_ARGUMENT_BYTES;
+    for (size_t i = 0; i < arg_count; i++) {
+        bytes += args[i].size;
+    }
+    return bytes;
+}
+
+/* The fields of an entry of a stream are stored together. */
+static uint64_t largest_element(const struct command *command,
+                                const struct bytes *args,
+                                size_t arg_count)
+{
+    uint64_t largest = 0;
+    for (size_t i = 0; i < arg_count; i++) {
+        largest = command->section == SECTION_STREAM ? largest + args[i].size
+                                                     : MAX(largest, args[i].size);
+    }
+    return largest;
+}
+
 bool command_fits_memory(const struct env *env,
                          const struct command *command,
                          const struct bytes *args,
@@ -63,24 +89,19 @@ bool command_fits_memory(const struct env *env,
                          uint64_t queued_bytes,
                          struct buf *reply)
 {
-    uint64_t bytes = queued_bytes + arg_count * MEMORY_ARGUMENT_BYTES;
-    uint64_t largest = 0;
-    for (size_t i = 0; i < arg_count; i++) {
-        bytes += args[i].size;
-        largest = command->section == SECTION_STREAM ? largest + args[i].size
-                                                     : MAX(largest, args[i].size);
-    }
-    if (bytes > memory_request_bytes_max(env)) {
+    if (queued_bytes + command_weight(command, args, arg_count) > memory_request_bytes_max(env)) {
         resp_write_errorf(reply,
                           "ERR a command or a transaction may have at most %" PRIu64
-                          " bytes " MEMORY_HINT ", and each argument counts %u more",
+                          " bytes " MEMORY_HINT "; a key counts %u more, and any other argument %u",
                           memory_request_bytes_max(env),
-                          MEMORY_ARGUMENT_BYTES);
+                          MEMORY_ARGUMENT_BYTES,
+                          PLAIN_ARGUMENT_BYTES);
         return false;
     }
     bool adds_elements = command->section >= SECTION_LIST && command->section <= SECTION_STREAM &&
                          (command->flags & COMMAND_GROWS) != 0;
-    if (adds_elements && largest > memory_element_bytes_max(env)) {
+    if (adds_elements &&
+        largest_element(command, args, arg_count) > memory_element_bytes_max(env)) {
         resp_write_errorf(reply,
                           "ERR an element may have at most %" PRIu64 " bytes " MEMORY_HINT,
                           memory_element_bytes_max(env));

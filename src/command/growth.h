@@ -16,6 +16,8 @@ bool command_has_known_size(const struct command *command,
 /* Writes the error for a command or a transaction that has exceeded its budget (MEM-5). */
 void command_refuse_budget(struct buf *reply, uint64_t budget);
 
+/* Returns what a command counts towards memory_request_bytes_max. */
+uint64_t command_weight(const struct command *command, const struct bytes *args, size_t arg_count);
 /*
  * Returns false, with an error in `reply`, if some node lacks the memory for the command.
  * queued_bytes is what the commands before it in its transaction count.

@@ -462,8 +462,7 @@ static bool needs_place(const struct session *session, const struct command *com
 static bool fits_memory(struct session_request *r, const struct txn_command *c)
 {
     const struct session *session = r->session;
-    uint64_t queued =
-        is_queued(session, c->command) ? multi_queue_weight(&session->multi.queue) : 0;
+    uint64_t queued = is_queued(session, c->command) ? session->multi.queue.weight : 0;
     return command_fits_memory(session->server->env,
                                c->command,
                                c->args,

@@ -1,8 +1,8 @@
 #include "gateway/session/multi_queue.h"
 
 #include "base/assert.h"
-#include "base/env/shares.h"
 #include "base/mem.h"
+#include "command/growth.h"
 #include "command/script/script.h"
 
 /* This capacity fits a queue that reaches all limits at once. */
@@ -48,11 +48,6 @@ static bool may_write(const struct txn_command *c)
             !script_program_only_reads(c->args[c->arg_count - 1]));
 }
 
-uint64_t multi_queue_weight(const struct multi_queue *q)
-{
-    return q->bytes.size + q->arg_count * MEMORY_ARGUMENT_BYTES;
-}
-
 static bool fits(const struct multi_queue *q, const struct txn_command *c, size_t arg_bytes)
 {
     return q->count < LIMIT_MULTI_COMMANDS &&
@@ -84,6 +79,7 @@ enum status multi_queue_add(struct multi_queue *q, const struct txn_command *c)
         buf_append_bytes(&q->bytes, c->args[i]);
     }
     q->count++;
+    q->weight += sizeof queued + command_weight(c->command, c->args, c->arg_count);
     q->arg_count += c->arg_count;
     q->keyed += c->command->policy != COMMAND_LOCAL ? 1 : 0;
     q->messages += (c->command->flags & COMMAND_PUBLISHES) != 0 ? 1 : 0;

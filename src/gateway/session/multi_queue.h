@@ -13,6 +13,7 @@ struct multi_queue {
     size_t keyed;     /* commands that are not LOCAL */
     size_t messages;  /* PUBLISH and SPUBLISH */
     size_t times;     /* TIME */
+    uint64_t weight;  /* what the commands count towards memory_request_bytes_max */
     bool has_writes;
     /* private */
     struct buf bytes;
@@ -22,8 +23,6 @@ void multi_queue_init(struct multi_queue *q);
 void multi_queue_deinit(struct multi_queue *q);
 void multi_queue_clear(struct multi_queue *q);
 uint64_t multi_queue_memory(const struct multi_queue *q);
-/* Returns what the commands count towards memory_request_bytes_max. */
-uint64_t multi_queue_weight(const struct multi_queue *q);
 /* Gives the queued scripts other rights. After TOO_LARGE, the queue lacks some commands. */
 MUST_CHECK enum status multi_queue_restrict(struct multi_queue *q, struct bytes rights);
 
