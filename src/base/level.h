@@ -129,6 +129,7 @@ enum level {
     LEVEL_ROTATIONS = 25,      /* One element wakes all waiters that only rotate its list. */
     LEVEL_DELETION_LOG = 25,   /* Groups keep the hashes of the keys that they deleted last. */
     LEVEL_LATE_POPS = 25,      /* A waiter may pop from a key that has expired while it waited. */
+    LEVEL_STALE_MEMBERS = 25,  /* A large removal leaves the hash of a sorted set to a sweep. */
     LEVEL_UNRESERVE = 25,      /* A gateway can give up reservations without a vote. */
     LEVEL_EVICTED_KEYS = 25,   /* DIR/node notes the evictions for short disks. */
     LEVEL_WHOLE_ELEMENTS = 25, /* A budget admits one stored element of any size. */

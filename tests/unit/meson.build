@@ -155,6 +155,7 @@ unit_tests = {
         'server',
         'sets',
         'slowlog',
+        'stale_members',
         'stream',
         'string',
         'string_compare',

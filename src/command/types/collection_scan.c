@@ -2,6 +2,7 @@
 #include "command/keys/scan.h"
 #include "command/types/collection.h"
 #include "model/keyspace/element.h"
+#include "model/keyspace/zset.h"
 
 static enum command_result scan_run(struct command_call *call);
 
@@ -88,6 +89,20 @@ static uint32_t scan_ranks(struct tree *t,
     return 0;
 }
 
+static void drop_stale(struct tree *t, struct buf *ranks)
+{
+    uint64_t rank = 0;
+    size_t kept = 0;
+    for (size_t at = 0; at < ranks->size; at += sizeof rank) {
+        memcpy(&rank, ranks->data + at, sizeof rank);
+        if (!zset_is_stale(t, rank)) {
+            memcpy(ranks->data + kept, &rank, sizeof rank);
+            kept += sizeof rank;
+        }
+    }
+    ranks->size = kept;
+}
+
 static enum command_result scan_run(struct command_call *call)
 {
     struct scan_options options = {0};
@@ -110,6 +125,7 @@ static enum command_result scan_run(struct command_call *call)
     most = call->level >= LEVEL_LONG_SCANS ? most : MIN(most, SCAN_KEYS_MAX);
     buf_init(&ranks, BUF_UNBOUNDED); /* SCAN_REPLY_BYTES bounds the fields. */
     uint32_t cursor = scan_ranks(&c.tree, &options, most, &ranks);
+    drop_stale(&c.tree, &ranks);
     scan_write_header(call->reply,
                       cursor,
                       (parts == COLLECTION_FIELDS ? 1 : 2) * (ranks.size / sizeof rank));

@@ -12,7 +12,7 @@
 #define OBJECT_ENCODING_PAGED 1u /* An extent precedes the value. */
 /* With this bit, the expiries of fields come right before the value. */
 #define OBJECT_ENCODING_FIELDS 2u
-#define OBJECT_ENCODING_QUIET 4u /* A stream has quiet_since in that place. */
+#define OBJECT_ENCODING_QUIET 4u /* A stream or sorted set has quiet_since there. */
 
 /* 0x00 ends the key, so a zero inside it is written as 0x00 0xff and still sorts as a zero. */
 #define ESCAPE 0x00u
@@ -417,7 +417,7 @@ static void encode_header(const struct object *o, uint8_t *out_bytes)
         out_bytes[OBJECT_ENCODING] |= OBJECT_ENCODING_FIELDS;
     }
     if (o->quiet_since > 0) {
-        ensure(o->type == OBJECT_TYPE_STREAM && o->quiet_since < o->version);
+        ensure(object_may_be_quiet(o->type) && o->quiet_since < o->version);
         out_bytes[OBJECT_ENCODING] |= OBJECT_ENCODING_QUIET;
     }
     put_u64_le(out_bytes + OBJECT_VERSION, o->version);
@@ -481,7 +481,7 @@ enum status object_decode(struct bytes bytes, struct object *out_object)
     bool is_quiet = (bits & OBJECT_ENCODING_QUIET) != 0;
     if (bytes.data[OBJECT_TYPE] >= OBJECT_TYPE_END || encoding > OBJECT_ENCODING_PAGED ||
         (has_fields && bytes.data[OBJECT_TYPE] != OBJECT_TYPE_HASH) ||
-        (is_quiet && bytes.data[OBJECT_TYPE] != OBJECT_TYPE_STREAM) ||
+        (is_quiet && !object_may_be_quiet(bytes.data[OBJECT_TYPE])) ||
         (encoding == OBJECT_ENCODING_RAW && item_bytes > 0)) {
         return STATUS_UNSUPPORTED; /* a newer build's type, encoding or reserved bytes */
     }

@@ -229,10 +229,14 @@ struct object {
     uint64_t item_bytes;      /* of a collection with pages: about its items' size; 0 if unknown */
     struct bytes value;       /* the bytes of a string without pages; otherwise up to the type */
     struct field_expiries fields;
-    /* If not 0, only the consumer groups of this stream have changed since this version (TXN-22).
-     */
+    /* If not 0, only sweeps and consumer groups have changed it since this version (TXN-22). */
     uint64_t quiet_since;
 };
+
+static inline bool object_may_be_quiet(enum object_type type)
+{
+    return type == OBJECT_TYPE_STREAM || type == OBJECT_TYPE_ZSET;
+}
 
 /* The operation counter is raised to this multiple of the time in ms (LOCK-12, LOCK-18). */
 #define VERSIONS_PER_MS 1024u

@@ -2,7 +2,7 @@
 
 #include "model/data/slot.h"
 #include "model/keyspace/pages.h"
-#include "model/keyspace/stream/stream.h"
+#include "model/keyspace/type.h"
 #include "model/keyspace/view_local_internal.h"
 
 /* This is the first byte of a chore's row. The numbers are stored on disk, so only append to them.
@@ -140,13 +140,32 @@ static enum status run_move(struct view_local *v, struct bytes key, bool may_mov
 
 /* ---- sweeping -------------------------------------------------------------------------------- */
 
+static bool needs_chore(const struct object *object)
+{
+    const struct type_ops *ops = type_ops(object->type);
+    return ops->needs_chore != NULL && ops->needs_chore(object);
+}
+
+enum status chores_sweep_round(struct view *view, struct bytes key, const struct object *object)
+{
+    struct tree t;
+    tree_open(&t, view, key, object);
+    type_ops(object->type)->sweep(&t);
+    enum status status = tree_status(&t);
+    if (status == STATUS_OK) {
+        tree_save(&t);
+    }
+    tree_close(&t);
+    return status;
+}
+
 void chores_sweep(struct view_local *v,
                   struct bytes key,
                   const struct object *old,
                   const struct object *new)
 {
-    if (stream_needs_chore(new) && !local_is_standby(v) &&
-        (old == NULL || !stream_needs_chore(old) || old->version <= *v->copied_to)) {
+    if (needs_chore(new) && !local_is_standby(v) &&
+        (old == NULL || !needs_chore(old) || old->version <= *v->copied_to)) {
         local_database(v)->garbage++; /* Only chores with garbage go on when the disks are full. */
         enqueue(v, CHORE_SWEEP, key);
     }
@@ -161,12 +180,12 @@ static enum status run_sweep(struct view_local *v, struct bytes key)
     if (status == STATUS_NOT_CACHED) {
         return status;
     }
-    if (status != STATUS_OK || !stream_needs_chore(&object) || local_is_standby(v)) {
+    if (status != STATUS_OK || !needs_chore(&object) || local_is_standby(v)) {
         local_database(v)->garbage--;
         return STATUS_OK;
     }
     bool must_wait = local_has_lock(v, key) || object_is_expired(&object, v->now_ms);
-    status = must_wait ? STATUS_BUSY : stream_run_chore(&v->base, key, &object);
+    status = must_wait ? STATUS_BUSY : chores_sweep_round(&v->base, key, &object);
     if (status != STATUS_NOT_CACHED) {
         enqueue(v, CHORE_SWEEP, key);
     }

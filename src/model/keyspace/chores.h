@@ -1,7 +1,8 @@
 /*
  * A chore is work on pages that a command has left for later: removing those of a deleted object,
- * moving those of a renamed one under its new slot, or sweeping a stream. Each database has a queue
- * of chores in numbered rows. Only log entries work it off, so that replicas stay equal (PAGE-3).
+ * moving those of a renamed one under its new slot, or sweeping a stream or a sorted set. Each
+ * database has a queue of chores in numbered rows. Only log entries work it off, so that replicas
+ * stay equal (PAGE-3).
  */
 #ifndef KEYSPACE_CHORES_H
 #define KEYSPACE_CHORES_H
@@ -23,7 +24,11 @@
 MUST_CHECK enum status chores_run(struct view_local *v, bool may_move);
 /* Has the pages of an extent removed that no object owns any more. */
 void chores_remove(struct view_local *v, const struct extent *extent);
-/* Has a stream swept if a change of the key, whose old object may be NULL, calls for that. */
+/* Does one round of sweeping an object whose type says that it needs a chore. */
+MUST_CHECK enum status chores_sweep_round(struct view *view,
+                                          struct bytes key,
+                                          const struct object *object);
+/* Has an object swept if a change of the key, whose old object may be NULL, calls for that. */
 void chores_sweep(struct view_local *v,
                   struct bytes key,
                   const struct object *old,

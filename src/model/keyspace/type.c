@@ -1,6 +1,7 @@
 #include "model/keyspace/type.h"
 
 #include "model/keyspace/set.h"
+#include "model/keyspace/stream/stream.h"
 #include "model/keyspace/verify.h"
 #include "model/keyspace/zset.h"
 
@@ -83,6 +84,8 @@ const struct type_ops type_table[OBJECT_TYPE_END] = {
             .remove = zset_remove,
             .load = zset_load,
             .verify = zset_verify,
+            .needs_chore = zset_needs_chore,
+            .sweep = zset_sweep,
             .has_scores = true,
             .is_sortable = true,
             .is_awaited = true,
@@ -93,5 +96,7 @@ const struct type_ops type_table[OBJECT_TYPE_END] = {
             .small_encoding = "stream",
             .large_encoding = "stream",
             .verify = stream_verify,
+            .needs_chore = stream_needs_chore,
+            .sweep = stream_sweep,
         },
 };

@@ -31,6 +31,9 @@ struct type_ops {
     bool (*remove)(struct tree *t, struct bytes name);
     void (*load)(struct worktable *w);
     bool (*verify)(struct verifier *v, const struct item *item);
+    /* These two are NULL if commands leave nothing for a chore to sweep. */
+    bool (*needs_chore)(const struct object *object);
+    void (*sweep)(struct tree *t); /* does one round */
     bool has_values;
     bool has_scores;  /* never together with values */
     bool is_sortable; /* SORT accepts it. */

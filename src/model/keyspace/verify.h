@@ -62,7 +62,9 @@ bool hash_verify(struct verifier *v, const struct item *item);
 bool set_verify(struct verifier *v, const struct item *item);
 bool zset_verify(struct verifier *v, const struct item *item);
 bool stream_verify(struct verifier *v, const struct item *item);
-/* These two come before and after all items of a stream. */
+/* These come before and after all items. */
+bool zset_verify_row(struct verifier *v);
+bool zset_verify_whole(struct verifier *v);
 bool stream_verify_row(struct verifier *v);
 bool stream_verify_whole(struct verifier *v);
 

@@ -12,6 +12,7 @@ void execution_set_level(struct execution *e, unsigned level)
     e->has_sizes = level >= LEVEL_SPLITS;
     e->has_leaf_sizes = level >= LEVEL_EVICTION;
     e->has_rewinds = level >= LEVEL_CLOCKS;
+    e->has_stale = level >= LEVEL_STALE_MEMBERS;
     e->has_tallies = level >= LEVEL_FIELD_COUNTS;
 }
 

@@ -47,6 +47,7 @@ struct execution {
     bool has_leaf_sizes; /* At this level, a link may have the size of its leaf. */
     bool has_rewinds;    /* At this level, the horizon of a hash may be far ahead of the time. */
     bool has_tallies;    /* At this level, bands tell their kinds of expiry apart. */
+    bool has_stale;      /* At this level, the hash of a sorted set may have stale items. */
     struct extent_id extent_next; /* id for the next new extent */
     uint64_t work;
     uint64_t work_max;      /* The command pauses when `work` passes this. */
@@ -64,7 +65,7 @@ struct execution {
     bool must_pause;
 };
 
-/* Sets the five flags above. All who run one command must agree on them, or their rows differ. */
+/* Sets the six flags above. All who run one command must agree on them, or their rows differ. */
 void execution_set_level(struct execution *e, unsigned level);
 
 struct omap;

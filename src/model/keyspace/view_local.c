@@ -385,7 +385,7 @@ static enum status local_put(struct view *view, struct bytes key, const struct o
     row.version = ++*v->operations;
     row.created_version = is_there ? old.created_version : row.version;
     row.quiet_since = 0;
-    if (v->is_quiet && is_there && row.type == OBJECT_TYPE_STREAM) {
+    if (v->is_quiet && is_there && object_may_be_quiet(row.type)) {
         row.quiet_since = old.quiet_since > 0 ? old.quiet_since : old.version;
     }
     put_row(v, key, s == STATUS_OK ? &old : NULL, &row);

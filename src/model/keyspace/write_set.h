@@ -89,4 +89,10 @@ MUST_CHECK enum status write_set_commit(const struct write_set *v);
 /* Returns the memory used by the changes, in bytes. Their effects are smaller than that. */
 uint64_t write_set_bytes(const struct write_set *v);
 
+/* Returns what the writes count on small nodes, where a freed page is next to nothing (MEM-5). */
+static inline uint64_t write_set_weight(const struct write_set *v)
+{
+    return MIN(v->written_bytes, v->held_bytes);
+}
+
 #endif

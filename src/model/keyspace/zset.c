@@ -2,6 +2,7 @@
 
 #include <math.h>
 
+#include "base/codec.h"
 #include "model/keyspace/budget.h"
 #include "model/keyspace/element.h"
 #include "model/keyspace/verify.h"
@@ -22,6 +23,31 @@
  */
 #define REBUILD_KEPT_PER_REMOVED 4u
 #define REBUILD_REMOVED_MIN 1024u
+
+/*
+ * A removal leaves stale items if both its members and the tree's pages are more than this, unless
+ * so few bytes stay that it can rebuild. Then what it changes fits the smallest budget (MEM-5).
+ * These numbers and those of the sweep are part of LEVEL_STALE_MEMBERS.
+ */
+#define STALE_MEMBERS_MIN 1024u
+#define STALE_PAGES_MIN 2048u
+#define STALE_KEPT_BYTES_MIN (4u * MIB)
+/* A sweep reads the whole hash, so it begins only with one stale item for so many pages. */
+#define SWEEP_PAGES_PER_STALE 16u
+/* One round of it ends after so many bytes, or so many items that may be stale. */
+#define SWEEP_BYTES (1u * MIB)
+#define SWEEP_SUSPECTS 512u
+
+/* This is the annex. */
+struct stale {
+    uint64_t count;
+    uint64_t balance; /* what these items lack as twins (verify.h) */
+    uint32_t place;   /* where the sweep goes on */
+    /* The keys that their members had lie between these two, when padded with zeros. */
+    uint8_t low[KEY_BYTES];
+    uint8_t high[KEY_BYTES];
+};
+#define STALE_BYTES (20u + 2 * KEY_BYTES)
 
 /* There is room for a further byte, which makes the next possible key. */
 struct key_room {
@@ -99,22 +125,6 @@ static bool read_rank(struct tree *t, uint64_t rank, struct bytes *out_member, d
 }
 
 /* ---- finding --------------------------------------------------------------------------------- */
-
-bool zset_score(struct tree *t, struct bytes member, double *out_score)
-{
-    struct bytes found;
-    if (hash_is_sorted(t)) {
-        bool is_there = hash_get(t, member, &found);
-        *out_score = is_there ? score_of(t, found) : 0;
-        return is_there;
-    }
-    struct item item;
-    if (!tree_find_name(t, HEAD_AT, member, &item)) {
-        return false;
-    }
-    zset_decode(t, &item, &found, out_score);
-    return true;
-}
 
 /* Fails the tree unless the rank is below `end`. */
 static uint64_t checked(struct tree *t, uint64_t rank, uint64_t end)
@@ -203,6 +213,205 @@ void zset_expect_score(struct tree *t, double score)
 {
     struct key_room room;
     tree_expect(t, item_of((struct bytes){0}, score, &room).key);
+}
+
+/* ---- stale items ----------------------------------------------------------------------------- */
+
+static struct stale stale_of(struct bytes annex)
+{
+    struct stale s = {0};
+    if (annex.size == STALE_BYTES) {
+        struct decoder d = decoder_of(annex);
+        s.count = decode_u64(&d);
+        s.balance = decode_u64(&d);
+        s.place = decode_u32(&d);
+        bytes_copy(s.low, decode_bytes(&d, KEY_BYTES));
+        bytes_copy(s.high, decode_bytes(&d, KEY_BYTES));
+    }
+    return s;
+}
+
+static void put_stale(struct tree *t, const struct stale *s)
+{
+    uint8_t annex[STALE_BYTES];
+    struct encoder e = encoder_of(annex, sizeof annex);
+    encode_u64(&e, s->count);
+    encode_u64(&e, s->balance);
+    encode_u32(&e, s->place);
+    encode_bytes(&e, bytes_of(s->low, KEY_BYTES));
+    encode_bytes(&e, bytes_of(s->high, KEY_BYTES));
+    tree_copy_annex(t, bytes_of(annex, s->count > 0 ? sizeof annex : 0));
+}
+
+static uint64_t twin_hash(struct tree *t, struct bytes member, double score)
+{
+    return promise_hash(PROMISE_TWIN, element_hash(t, t->seed, member), element_score_order(score));
+}
+
+/* Says that the member's stale item is removed, or in use again. */
+static void forget_stale(struct tree *t, struct bytes member, double score)
+{
+    struct stale s = stale_of(t->annex);
+    ensure(s.count > 0);
+    s.count--;
+    s.balance -= twin_hash(t, member, score);
+    put_stale(t, &s);
+}
+
+static bool is_suspect(const struct stale *s, struct bytes member, double score)
+{
+    struct key_room key = {0};
+    (void)item_of(member, score, &key);
+    return s->count > 0 && memcmp(s->low, key.bytes, KEY_BYTES) <= 0 &&
+           memcmp(key.bytes, s->high, KEY_BYTES) <= 0;
+}
+
+/* Takes the contents of an item of the hash, which is stale if it has no twin. */
+static bool is_stale(struct tree *t, struct bytes member, double score)
+{
+    struct stale s = stale_of(t->annex);
+    struct bytes found;
+    double found_score = 0;
+    uint64_t ties = 0;
+    if (!is_suspect(&s, member, score)) {
+        return false;
+    }
+    uint64_t rank = locate(t, member, score, ZSET_BEFORE, &ties);
+    return rank == zset_count(t) || !read_rank(t, rank, &found, &found_score) ||
+           found_score != score || element_compare(t, found, member) != 0;
+}
+
+/* Returns true if the hash's item with this rank is stale. It then may forget it as well. */
+static bool is_stale_at(struct tree *t, uint64_t rank, bool forgets)
+{
+    struct bytes member;
+    double score = 0;
+    if (!read_rank(t, rank, &member, &score)) {
+        return false;
+    }
+    struct blob *held = tree_hold(t);
+    bool is_found = is_stale(t, member, score);
+    if (is_found && forgets) {
+        forget_stale(t, member, score);
+    }
+    blob_unref(held);
+    return is_found;
+}
+
+bool zset_is_stale(struct tree *t, uint64_t rank)
+{
+    return t->type == OBJECT_TYPE_ZSET && t->annex.size > 0 && is_stale_at(t, rank, false);
+}
+
+/* Makes the hash's items of `count` members from `rank` on stale. The caller removes the twins. */
+static void leave_stale(struct tree *t, uint64_t rank, uint64_t count)
+{
+    struct stale s = stale_of(t->annex);
+    struct bytes member;
+    double score = 0;
+    reached("keyspace: a removal leaves stale items");
+    tree_range(t, rank, count, TREE_FORWARD);
+    tree_expect_range(t);
+    while (zset_next(t, &member, &score)) {
+        struct key_room key = {0};
+        (void)item_of(member, score, &key);
+        if (s.count == 0 || memcmp(key.bytes, s.low, KEY_BYTES) < 0) {
+            memcpy(s.low, key.bytes, KEY_BYTES);
+        }
+        if (memcmp(key.bytes, s.high, KEY_BYTES) > 0) {
+            memcpy(s.high, key.bytes, KEY_BYTES);
+        }
+        s.count++;
+        s.balance += twin_hash(t, member, score);
+    }
+    put_stale(t, &s);
+}
+
+bool zset_needs_chore(const struct object *object)
+{
+    struct bytes annex = tree_annex_of(object);
+    if (annex.size == 0) {
+        return false;
+    }
+    struct stale s = stale_of(annex);
+    return s.count > 0 && (s.place != 0 || s.count >= object->extent.count / SWEEP_PAGES_PER_STALE);
+}
+
+/* Appends the ranks of one round's suspects. Returns the next place, or 0 at the end. */
+static uint32_t find_suspects(struct tree *t, const struct stale *s, struct buf *ranks)
+{
+    uint64_t bytes = 0;
+    uint32_t place = 0;
+    hash_range_from(t, s->place);
+    for (struct item item; tree_next(t, &item); place = hash_place(t, &item)) {
+        bool is_enough = bytes >= SWEEP_BYTES || ranks->size >= SWEEP_SUSPECTS * sizeof t->rank;
+        if (is_enough && hash_place(t, &item) != place) {
+            return hash_place(t, &item);
+        }
+        bytes += block_item_bytes(&item);
+        if (is_suspect(s, item.field, score_of(t, item.value))) {
+            buf_append(ranks, &t->rank, sizeof t->rank);
+        }
+    }
+    return 0;
+}
+
+void zset_sweep(struct tree *t)
+{
+    struct stale s = stale_of(t->annex);
+    struct buf ranks = buf_empty(BUF_UNBOUNDED);
+    uint32_t next = find_suspects(t, &s, &ranks);
+    for (uint64_t rank = 0; ranks.size > 0 && tree_is_good(t); ranks.size -= sizeof rank) {
+        memcpy(&rank, ranks.data + ranks.size - sizeof rank, sizeof rank);
+        if (is_stale_at(t, rank, true)) {
+            tree_remove(t, rank, 1);
+        }
+    }
+    buf_deinit(&ranks);
+    s = stale_of(t->annex);
+    s.place = next;
+    put_stale(t, &s);
+}
+
+/* ---- members --------------------------------------------------------------------------------- */
+
+enum presence {
+    MEMBER_ABSENT,
+    MEMBER_STALE,
+    MEMBER_PRESENT,
+};
+
+/* Unless the member is absent, its item is the one that was found last: in the hash, if any. */
+static enum presence find_member(struct tree *t, struct bytes member, double *out_score)
+{
+    struct bytes found;
+    struct item item;
+    *out_score = 0;
+    if (!hash_is_sorted(t)) {
+        if (!tree_find_name(t, HEAD_AT, member, &item)) {
+            return MEMBER_ABSENT;
+        }
+        zset_decode(t, &item, &found, out_score);
+        return MEMBER_PRESENT;
+    }
+    if (!hash_get(t, member, &found)) {
+        return MEMBER_ABSENT;
+    }
+    *out_score = score_of(t, found);
+    if (t->annex.size == 0) {
+        return MEMBER_PRESENT;
+    }
+    enum presence presence = is_stale(t, member, *out_score) ? MEMBER_STALE : MEMBER_PRESENT;
+    return hash_get(t, member, &found) ? presence : MEMBER_ABSENT;
+}
+
+bool zset_score(struct tree *t, struct bytes member, double *out_score)
+{
+    if (find_member(t, member, out_score) == MEMBER_PRESENT) {
+        return true;
+    }
+    *out_score = 0;
+    return false;
 }
 
 /* ---- changing -------------------------------------------------------------------------------- */
@@ -303,7 +512,7 @@ static void add(struct tree *t, struct bytes member, double score, uint64_t seed
     }
 }
 
-/* Changes the score of the member that zset_score has just found. */
+/* Changes the score of the member that find_member has just found. */
 static void move(struct tree *t, struct bytes member, double old, double score)
 {
     uint8_t value[SCORE_BYTES];
@@ -321,9 +530,14 @@ enum zset_outcome zset_put(struct tree *t,
                            uint64_t seed)
 {
     double old = 0;
-    bool is_there = zset_score(t, member, &old);
+    enum presence presence = find_member(t, member, &old);
+    bool is_there = presence == MEMBER_PRESENT;
     if ((flags & (is_there ? ZSET_IF_ABSENT : ZSET_IF_PRESENT)) != 0) {
         return ZSET_SKIPPED;
+    }
+    if (presence == MEMBER_STALE) {
+        tree_remove_found(t);
+        forget_stale(t, member, old);
     }
     if (!is_there) {
         add(t, member, *inout_score, seed);
@@ -345,6 +559,12 @@ enum zset_outcome zset_put(struct tree *t,
     return ZSET_MOVED;
 }
 
+static void remove_all(struct tree *t)
+{
+    tree_remove(t, 0, t->count);
+    t->annex = (struct bytes){0};
+}
+
 bool zset_remove(struct tree *t, struct bytes member)
 {
     double score = 0;
@@ -354,6 +574,9 @@ bool zset_remove(struct tree *t, struct bytes member)
     tree_remove_found(t); /* In a large sorted set, that is the member's item in the hash. */
     if (hash_is_sorted(t)) {
         withdraw(t, member, score);
+    }
+    if (t->annex.size > 0 && zset_count(t) == 0) {
+        remove_all(t);
     }
     return true;
 }
@@ -431,14 +654,20 @@ void zset_remove_ranks(struct tree *t, uint64_t rank, uint64_t count)
         return;
     }
     if (kept == 0) {
-        tree_remove(t, 0, t->count);
+        remove_all(t);
         return;
     }
-    if (hash_is_sorted(t)) {
-        if (count >= REBUILD_REMOVED_MIN && kept <= count * REBUILD_KEPT_PER_REMOVED &&
-            remove_by_rebuilding(t, rank, count)) {
-            return;
-        }
+    const struct execution *e = t->pages.view->execution;
+    bool is_large = e != NULL && e->has_stale && count > STALE_MEMBERS_MIN &&
+                    t->pages.extent.count > STALE_PAGES_MIN;
+    bool keeps_much = is_large && 2 * kept * tree_mean_item_bytes(t) > STALE_KEPT_BYTES_MIN;
+    if (hash_is_sorted(t) && !keeps_much && count >= REBUILD_REMOVED_MIN &&
+        kept <= count * REBUILD_KEPT_PER_REMOVED && remove_by_rebuilding(t, rank, count)) {
+        return;
+    }
+    if (is_large) {
+        leave_stale(t, rank, count);
+    } else if (hash_is_sorted(t)) {
         each_member(t, rank, count, delete_from_hash);
     }
     tree_remove(t, rank, count);
@@ -458,8 +687,25 @@ bool zset_verify(struct verifier *v, const struct item *item)
         return hash_verify(v, item);
     }
     if (hash_is_sorted(t)) {
-        uint32_t place = element_hash(t, t->seed, member);
-        v->balance += promise_hash(PROMISE_TWIN, place, element_score_order(score));
+        v->balance += twin_hash(t, member, score);
     }
     return !isnan(score) && bytes_equal(item->key, item_of(member, score, &room).key);
+}
+
+bool zset_verify_row(struct verifier *v)
+{
+    struct stale s = stale_of(v->tree.annex);
+    v->balance += s.balance;
+    return v->tree.annex.size == 0 ||
+           (s.count > 0 && s.count < v->tree.count && hash_is_sorted(&v->tree));
+}
+
+bool zset_verify_whole(struct verifier *v)
+{
+    struct tree *t = &v->tree;
+    if (t->annex.size == 0 || !tree_is_good(t)) {
+        return true;
+    }
+    hash_range_from(t, 0);
+    return tree_left(t) == t->count - zset_count(t);
 }

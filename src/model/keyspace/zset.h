@@ -3,11 +3,15 @@
  * So a member's rank is that of its item. A small one is searched from the start. Once it outgrows
  * that, the same tree also holds a hash from members to scores (hash.h), behind all those items.
  *
+ * Removing many members would change most pages of the hash at once. So their items there stay, and
+ * are *stale* until a chore has swept them (PAGE-6). The annex counts them.
+ *
  * A score is never NaN. Failures stick in the tree, and results mean nothing after one.
  */
 #ifndef KEYSPACE_ZSET_H
 #define KEYSPACE_ZSET_H
 
+#include "base/endian.h"
 #include "model/keyspace/hash.h"
 
 /* These are Redis' default limits of a listpack. As settings they could differ between replicas. */
@@ -20,10 +24,16 @@ enum zset_side {
     ZSET_BEHIND,
 };
 
+static inline uint64_t zset_count_stale(const struct tree *t)
+{
+    return t->annex.size >= sizeof(uint64_t) ? MIN(get_u64_le(t->annex.data), t->count) : 0;
+}
+
 /* A member that is being moved or removed counts while it has one of its two items. */
 static inline uint64_t zset_count(const struct tree *t)
 {
-    return hash_is_sorted(t) ? t->count - t->count / 2 : t->count;
+    uint64_t items = t->count - zset_count_stale(t);
+    return hash_is_sorted(t) ? items - items / 2 : items;
 }
 
 /* Decodes any item of the tree, from which the member then borrows. */
@@ -72,6 +82,12 @@ enum zset_outcome zset_put(struct tree *t,
 bool zset_remove(struct tree *t, struct bytes member);
 /* Removes the `count` members from `rank` on, all of which must exist. */
 void zset_remove_ranks(struct tree *t, uint64_t rank, uint64_t count);
+
+/* Returns true if the item of the hash with this rank is stale. */
+bool zset_is_stale(struct tree *t, uint64_t rank);
+/* The table of types has these two. */
+bool zset_needs_chore(const struct object *object);
+void zset_sweep(struct tree *t);
 
 /* Puts the members of the range that was chosen in the tree into a worktable, with their scores. */
 void zset_gather(struct tree *t, struct worktable *w);

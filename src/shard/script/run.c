@@ -455,9 +455,9 @@ static enum command_result run_command(struct script_runner *runner, struct comm
     }
     /* The earlier scripts of the batch must not lose their changes with this one (FEED-8). */
     bool harms_others = w->has_lost_interims && r->batch->outcomes.size > 0;
-    uint64_t most =
-        MIN(LIMIT_TRANSACTION_ROWS_BYTES, memory_request_bytes_max(r->batch->shard->env));
-    bool fits = (w->written_bytes <= most && !harms_others) || stop(r, STOP_GATEWAY);
+    bool is_small = w->written_bytes <= LIMIT_TRANSACTION_ROWS_BYTES &&
+                    write_set_weight(w) <= memory_request_bytes_max(r->batch->shard->env);
+    bool fits = (is_small && !harms_others) || stop(r, STOP_GATEWAY);
     return fits ? result : COMMAND_NOT_CACHED;
 }
 

@@ -13,7 +13,7 @@ REQUEST_BYTES = 128 * MIB // 14 + 128 * 1024
 def test_a_small_node_refuses_what_would_not_fit() -> None:
     options = ["--memory-limit", "256mb", "--request-timeout", "60s"]
     with Server(node_options=options).start().client(60) as client:
-        most = REQUEST_BYTES - len("ECHO") - 2 * 64
+        most = REQUEST_BYTES - len("ECHO") - 2 * 32
         check_eq(len(client.call("ECHO", bytes(most))), most, "the largest command")
         check_refused(client.call("ECHO", bytes(most + 1)))
         check_eq(client.call("RPUSH", "list", bytes(2 * MIB)), 1, "the largest element")
@@ -35,6 +35,16 @@ def test_a_small_node_refuses_what_would_not_fit() -> None:
 
         client.send(b"*2\r\n$4\r\nECHO\r\n$%d\r\n" % (64 * MIB))
         check_refused(client.read())
+
+
+def test_a_small_node_takes_what_django_sets_at_once() -> None:
+    """Its set_many sends pickled values, and their timeouts, in one transaction."""
+    options = ["--memory-limit", "256mb", "--request-timeout", "60s"]
+    keys = [f"shop:1:views.decorators.cache.{i}" for i in range(20_000)]
+    values = ("MSET", *(word for key in keys for word in (key, bytes(115))))
+    commands = [("MULTI",), values, *(("EXPIRE", key, 300) for key in keys), ("EXEC",)]
+    with Server(node_options=options).start().client(60) as client:
+        check_eq(client.pipeline(commands)[-1], ["OK", *[1] * len(keys)], "the replies")
 
 
 def test_the_smallest_node_sets_the_limits_of_all() -> None:
@@ -75,6 +85,30 @@ def test_what_was_stored_can_be_read_and_removed_beside_a_small_node() -> None:
         cluster.kill_all()
 
 
+def test_the_oldest_members_of_a_large_sorted_set_can_be_removed() -> None:
+    """They are spread over 30 MB of its hash, which the sweep then cleans in the background."""
+    options = ["--memory-limit", "256mb", "--groups", "4", "--request-timeout", "60s"]
+    server = Server(node_options=options).start()
+    with server.client(60) as client:
+        for first in range(0, 60_000, 5000):
+            pairs = (word for i in range(first, first + 5000) for word in (i, f"{i:0500}"))
+            client.call("ZADD", "seen", *pairs)
+        size = client.call("MEMORY", "USAGE", "seen")
+        remove = "return redis.call('ZREMRANGEBYRANK', KEYS[1], 0, 9999)"
+        check_eq(client.call("EVAL", remove, 1, "seen"), 10_000, "in a script")
+        both = [("MULTI",), ("ZREMRANGEBYSCORE", "seen", 0, 19_999), ("INCR", "a"), ("EXEC",)]
+        check_eq(client.pipeline(both)[-1], [10_000, 1], "in a transaction")
+        check_eq(client.call("ZREMRANGEBYSCORE", "seen", 0, 29_999), 10_000, "alone")
+    server.kill()
+    with server.start().client(60) as client:
+        client.call("WATCH", "seen")
+        check_eq(client.call("ZSCORE", "seen", f"{1:0500}"), None, "a removed member")
+        wait_until(lambda: b"\nchores:0\r" in client.call("INFO", "all"), 60, "the sweep")
+        replies = client.pipeline([("MULTI",), ("ZCARD", "seen"), ("EXEC",)])
+        check_eq(replies[-1], [30_000], "what WATCH has seen of the sweep")
+        check(client.call("MEMORY", "USAGE", "seen") < size * 0.6, "the space is not freed")
+
+
 def test_rename_into_another_group_works_at_any_size() -> None:
     options = ["--memory-limit", "256mb", "--groups", "4", "--request-timeout", "60s"]
     with Server(node_options=options).start().client(60) as client:
@@ -88,8 +122,10 @@ if __name__ == "__main__":
     run(
         [
             test_a_small_node_refuses_what_would_not_fit,
+            test_a_small_node_takes_what_django_sets_at_once,
             test_the_smallest_node_sets_the_limits_of_all,
             test_what_was_stored_can_be_read_and_removed_beside_a_small_node,
+            test_the_oldest_members_of_a_large_sorted_set_can_be_removed,
             test_rename_into_another_group_works_at_any_size,
         ],
         900,

@@ -19,12 +19,12 @@ def transact(limit_mib: int, groups: int, mib: int, keys: int) -> None:
 
 @long("src/base/env/shares", "src/command/growth")
 def test_transactions_of_one_group_fit_into_256_mib() -> None:
-    transact(256, 1, 9, 65_000)
+    transact(256, 1, 9, 88_000)
 
 
 @long("src/base/env/shares", "src/command/growth")
 def test_transactions_of_16_groups_fit_into_256_mib() -> None:
-    transact(256, 16, 9, 65_000)
+    transact(256, 16, 9, 88_000)
 
 
 if __name__ == "__main__":

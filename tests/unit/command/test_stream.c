@@ -1,6 +1,7 @@
 /* tests/differential compares the replies with Redis. These tests cover what it cannot see. */
 #include "collection_world.h"
 #include "command/rdb/stream.h"
+#include "model/keyspace/chores.h"
 
 #define ENTRY(id) "*2\r\n$3\r\n" id "\r\n*2\r\n$1\r\nf\r\n$1\r\nv\r\n"
 #define NOTHING_PENDING "*4\r\n:0\r\n$-1\r\n$-1\r\n*-1\r\n"
@@ -23,7 +24,7 @@ static unsigned run_chores(void)
 {
     unsigned rounds = 0;
     for (struct object o = stored(); stream_needs_chore(&o); o = stored(), rounds++) {
-        CHECK_EQ(stream_run_chore(&world.p.view, bytes_of_text("s"), &o), STATUS_OK);
+        CHECK_EQ(chores_sweep_round(&world.p.view, bytes_of_text("s"), &o), STATUS_OK);
     }
     return rounds;
 }

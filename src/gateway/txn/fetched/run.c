@@ -102,8 +102,8 @@ static bool fits_memory(struct txn *t, uint64_t written_bytes)
 
 static bool writes_fit(struct txn *t, const struct view *view)
 {
-    uint64_t bytes = container_of(view, const struct write_set, base)->written_bytes;
-    return bytes <= LIMIT_TRANSACTION_ROWS_BYTES && fits_memory(t, bytes);
+    const struct write_set *w = container_of(view, const struct write_set, base);
+    return w->written_bytes <= LIMIT_TRANSACTION_ROWS_BYTES && fits_memory(t, write_set_weight(w));
 }
 
 /* No member of a combination may meet a limit that the others have used up (COMBINE-2). */
@@ -357,7 +357,7 @@ static bool on_pause(struct execution *e)
     struct txn *t = e->owner;
     if (has_guessed_enough(t) ||
         (t->fetched.is_in_commands &&
-         (txn_run_is_stopped(t) || !fits_memory(t, e->changed_bytes))) ||
+         (txn_run_is_stopped(t) || !fits_memory(t, MIN(e->changed_bytes, e->budget.page_bytes)))) ||
         e->work <= e->work_max || !txn_run_pause(t)) {
         return false;
     }

@@ -149,22 +149,15 @@ static void rebuild_if_sparse(struct tree *t)
     }
 }
 
-enum status stream_run_chore(struct view *view, struct bytes key, const struct object *object)
+void stream_sweep(struct tree *t)
 {
-    struct tree t;
     struct stream s;
-    tree_open(&t, view, key, object);
-    stream_open(&s, &t);
+    stream_open(&s, t);
     seal(&s, SWEEP_IN_CHORE);
     if (!s.summary.needs_chore) {
-        rebuild_if_sparse(&t);
+        rebuild_if_sparse(t);
     }
-    enum status status = tree_status(&t);
-    if (status == STATUS_OK) {
-        tree_save(&t);
-    }
-    tree_close(&t);
-    return status;
+    tree_copy_annex(t, t->annex); /* The tree outlives the stream that it has borrowed from. */
 }
 
 /* ---- bodies ---------------------------------------------------------------------------------- */

@@ -79,10 +79,8 @@ void stream_open(struct stream *s, struct tree *t);
 void stream_seal(struct stream *s);
 /* Returns true if commands have left the sweeping of this object, of any type, to a chore. */
 bool stream_needs_chore(const struct object *object);
-/* Does one round of that chore, and saves the stream. */
-MUST_CHECK enum status stream_run_chore(struct view *view,
-                                        struct bytes key,
-                                        const struct object *object);
+/* Does one round of that chore. */
+void stream_sweep(struct tree *t);
 
 /* ---- entries --------------------------------------------------------------------------------- */
 

@@ -4,6 +4,8 @@
 
 /* The value of the object is a header with count, free page and seed, an annex, and the root. */
 #define HEADER_BYTES 16u
+/* A stream always has an annex. A sorted set has one if this bit is set in its count. */
+#define COUNT_HAS_ANNEX (UINT64_C(1) << 63)
 
 /* A range reads this many leaves ahead for each that it has passed, so a short one reads none. */
 #define AHEAD_GROWTH 8u
@@ -14,16 +16,21 @@
 
 /* ---- the object ------------------------------------------------------------------------------ */
 
-static struct bytes decode_annex(struct decoder *d, enum object_type type)
+static struct bytes decode_annex(struct decoder *d, enum object_type type, uint64_t *inout_count)
 {
+    if (type == OBJECT_TYPE_ZSET && *inout_count >= COUNT_HAS_ANNEX) {
+        *inout_count -= COUNT_HAS_ANNEX;
+        return decode_sized(d);
+    }
     return type == OBJECT_TYPE_STREAM ? decode_sized(d) : (struct bytes){0};
 }
 
 struct bytes tree_annex_of(const struct object *object)
 {
     struct decoder d = decoder_of(object->value);
-    (void)decode_bytes(&d, HEADER_BYTES);
-    return decode_annex(&d, object->type);
+    uint64_t count = decode_u64(&d);
+    (void)decode_bytes(&d, HEADER_BYTES - sizeof count);
+    return decode_annex(&d, object->type, &count);
 }
 
 void tree_set_annex(struct tree *t, struct bytes annex)
@@ -34,6 +41,14 @@ void tree_set_annex(struct tree *t, struct bytes annex)
     if (root->blob == NULL && t->count > 0) {
         tree_stop_set(root, blob_copy(root->block));
     }
+}
+
+void tree_copy_annex(struct tree *t, struct bytes annex)
+{
+    struct blob *copy = blob_copy(annex);
+    blob_unref(t->annex_copy);
+    t->annex_copy = copy;
+    tree_set_annex(t, blob_bytes(t->annex_copy));
 }
 
 void tree_open(struct tree *t, struct view *view, struct bytes key, const struct object *object)
@@ -56,13 +71,13 @@ void tree_open(struct tree *t, struct view *view, struct bytes key, const struct
     uint64_t count = decode_u64(&d);
     t->free_page = decode_u32(&d);
     t->seed = decode_u32(&d);
-    t->annex = decode_annex(&d, t->type);
+    t->annex = decode_annex(&d, t->type, &count);
     struct bytes root = decode_rest(&d);
     if (t->annex.size > 0 && count == 0) {
         return;
     }
     if (!block_is_valid(root) || root.size > BLOCK_BYTES_MAX ||
-        block_height(root) >= TREE_HEIGHT_MAX) {
+        t->annex.size > TREE_ANNEX_BYTES_MAX || block_height(root) >= TREE_HEIGHT_MAX) {
         pages_damaged(&t->pages);
         return;
     }
@@ -76,6 +91,10 @@ void tree_close(struct tree *t)
 {
     for (unsigned i = 0; i <= t->height; i++) {
         tree_stop_set(&t->path[i], NULL);
+    }
+    if (t->annex_copy != NULL) {
+        blob_unref(t->annex_copy);
+        t->annex_copy = NULL;
     }
     pages_close(&t->pages);
 }
@@ -94,7 +113,8 @@ void tree_save(struct tree *t)
     uint8_t value[HEADER_BYTES + sizeof(uint32_t) + TREE_ANNEX_BYTES_MAX + BLOCK_BYTES_MAX];
     struct bytes root = t->path[t->height].block;
     struct encoder e = encoder_of(value, sizeof value);
-    encode_u64(&e, t->count);
+    bool flags_annex = t->annex.size > 0 && t->type == OBJECT_TYPE_ZSET;
+    encode_u64(&e, t->count | (flags_annex ? COUNT_HAS_ANNEX : 0));
     encode_u32(&e, t->free_page);
     encode_u32(&e, t->seed);
     if (t->annex.size > 0) {

@@ -18,7 +18,7 @@
 #define TREE_HEIGHT_MAX 12u
 /* A read has only this many leaves of a range cached. The others just pass through memory. */
 #define TREE_CACHED_LEAVES 256u
-#define TREE_ANNEX_BYTES_MAX 128u
+#define TREE_ANNEX_BYTES_MAX 160u
 
 /* A path from the root to a leaf has one stop at each height. */
 struct tree_stop {
@@ -49,10 +49,11 @@ struct tree {
     uint32_t seed;  /* stored for the type, which may derive its keys from it */
     uint64_t rank;  /* rank of the item that tree_next has returned last */
     struct pages pages;
-    /* A stream stores these bytes in its row. A tree with an annex exists even without items. */
+    /* The type stores these bytes in the row. A tree with an annex exists even without items. */
     struct bytes annex;
     bool is_changed;
     /* private */
+    struct blob *annex_copy;
     bool is_sized;       /* item_bytes is known, and the level allows to store it. */
     uint64_t item_bytes; /* It is exact unless an earlier level has estimated it (EVICT-2). */
     uint32_t free_page;  /* first of the chain of unused pages */
@@ -105,6 +106,8 @@ static inline uint64_t tree_mean_item_bytes(const struct tree *t)
 struct bytes tree_annex_of(const struct object *object);
 /* Borrows the annex until tree_save. From now on the tree borrows nothing from the view. */
 void tree_set_annex(struct tree *t, struct bytes annex);
+/* Works like tree_set_annex, but keeps a copy. */
+void tree_copy_annex(struct tree *t, struct bytes annex);
 /* Writes the changes, if any. It deletes the key if no element is left. The status must be OK. */
 void tree_save(struct tree *t);
 
