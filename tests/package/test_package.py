@@ -330,6 +330,8 @@ if __name__ == "__main__":
                     test_local_answers_redis_cli,
                     test_the_service_is_a_node_of_a_cluster,
                     test_a_killed_node_is_restarted,
+                    test_a_restart_returns_when_the_node_serves,
+                    test_a_frozen_node_is_restarted,
                     test_the_service_starts_after_a_rebuild_by_root,
                     test_the_units_of_the_tools_keep_a_standby,
                     test_an_upgrade_leaves_the_node_running,
