@@ -112,7 +112,6 @@ sim_lib = static_library(
         'clients/slow_reads.c',
         'clients/stale.c',
         'clients/streams/reply.c',
-        'clients/streams/rivals.c',
         'clients/streams/streams.c',
         'clients/subscribers.c',
         'clients/switchover/operator.c',

@@ -66,17 +66,6 @@ static bool have_buffers_filled(struct fault_free *w)
     return is_full || w->memory_holds != holds_before;
 }
 
-/* Returns EXCUSE_COUNT if nothing excuses a delay now. */
-static enum excuse find_excuse(struct fault_free *w)
-{
-    if (have_buffers_filled(w)) {
-        return EXCUSE_FULL_BUFFERS;
-    }
-    bool is_distant = w->network->world->round_trip_us > 0;
-    return is_distant && w->has_rival != NULL && w->has_rival(w) ? EXCUSE_CONTENDED_KEYS
-                                                                 : EXCUSE_COUNT;
-}
-
 static void fire_sample(void *owner, void *item, uint64_t tag)
 {
     struct fault_free *w = owner;
@@ -87,14 +76,8 @@ static void fire_sample(void *owner, void *item, uint64_t tag)
     bool is_fault_free =
         changes == w->changes && watch_can_commit(w->watch) && fault_free_without(w, WATCH_NOBODY);
     if (is_fault_free) {
-        enum excuse excuse = find_excuse(w);
-        excuses_judge_time(excuse, SAMPLE_US);
-        /* A rival only stops the clock, while the other excuses end the period. */
-        if (excuse == EXCUSE_CONTENDED_KEYS) {
-            buf_append(&w->contended, &world->now_us, sizeof world->now_us);
-        } else {
-            is_fault_free = excuse == EXCUSE_COUNT;
-        }
+        is_fault_free = !have_buffers_filled(w);
+        excuses_judge_time(is_fault_free ? EXCUSE_COUNT : EXCUSE_FULL_BUFFERS, SAMPLE_US);
     }
     if (is_fault_free && w->was_fault_free) {
         ((struct span *)(void *)(w->spans.data + w->spans.size))[-1].to_us = world->now_us;
@@ -106,26 +89,14 @@ static void fire_sample(void *owner, void *item, uint64_t tag)
     world_schedule(world, SAMPLE_US, fire_sample, w, NULL, 0);
 }
 
-/* Returns when `us` have passed without a rival. */
-static uint64_t uncontended_for(const struct fault_free *w, uint64_t from_us, uint64_t us)
-{
-    const uint64_t *samples = (const void *)w->contended.data;
-    uint64_t end_us = from_us + us;
-    for (size_t i = 0; i < w->contended.size / sizeof samples[0] && samples[i] <= end_us; i++) {
-        end_us += samples[i] > from_us ? SAMPLE_US : 0;
-    }
-    return end_us;
-}
-
 uint64_t fault_free_for(const struct fault_free *w, uint64_t from_us, uint64_t us)
 {
     us += us > 0 ? world_trips_us(w->network->world, PROMPT_TRIPS) : 0;
     const struct span *spans = (const void *)w->spans.data;
     for (size_t i = 0; i < w->spans.size / sizeof spans[0]; i++) {
         uint64_t start_us = MAX(spans[i].from_us, from_us);
-        uint64_t end_us = start_us < spans[i].to_us ? uncontended_for(w, start_us, us) : UINT64_MAX;
-        if (end_us <= spans[i].to_us) {
-            return end_us;
+        if (start_us < spans[i].to_us && start_us + us <= spans[i].to_us) {
+            return start_us + us;
         }
     }
     return UINT64_MAX;
@@ -135,13 +106,11 @@ void fault_free_init(struct fault_free *w, const struct watch *watch)
 {
     *w = (struct fault_free){.network = watch->network, .watch = watch};
     buf_init(&w->spans, SIZE_MAX / 2);
-    buf_init(&w->contended, SIZE_MAX / 2);
 }
 
 void fault_free_deinit(struct fault_free *w)
 {
     buf_deinit(&w->spans);
-    buf_deinit(&w->contended);
 }
 
 void fault_free_start(struct fault_free *w)

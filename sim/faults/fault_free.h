@@ -10,14 +10,7 @@
 struct fault_free {
     const struct sim_network *network;
     const struct watch *watch;
-    /*
-     * If set, it tells whether a transaction has the clients' keys now. At a distance that time
-     * does not count, because each turn takes round trips and no rule bounds the queue (HOLD-3,
-     * PIECE-6).
-     */
-    bool (*has_rival)(const struct fault_free *w);
     /* private */
-    struct buf contended;  /* uint64_t: the times of the samples with a rival */
     struct buf spans;      /* struct span */
     uint64_t changes;      /* faults and changes of leaders, as of the last sample */
     uint64_t memory_holds; /* waits of clients for memory, likewise */

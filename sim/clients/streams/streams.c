@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "base/level.h"
-#include "sim/clients/streams/rivals.h"
 
 #define PURPOSE_STREAMS 9700u /* Each client has one of the following purposes. */
 #define THINK_US_MAX (600 * MS_US)
@@ -302,7 +301,6 @@ void streams_init(struct streams *s, struct workload *workload, const struct wat
     *s = (struct streams){.is_on = is_on, .prng = world_prng(workload->world, PURPOSE_STREAMS)};
     stream_history_init(&s->history, workload->world);
     fault_free_init(&s->fault_free, w);
-    s->fault_free.has_rival = streams_have_rival;
     for (unsigned i = 0; i < STREAM_CLIENTS; i++) {
         struct stream_client *c = &s->clients[i];
         c->streams = s;
