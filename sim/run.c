@@ -352,13 +352,13 @@ static void spare_one(struct run *r)
 
 /*
  * Unnoticed damage could later end a leadership, or take out a second node during spare_one. The
- * operator therefore scrubs the machines now, one at a time.
+ * operator therefore runs `dougong verify` now.
  */
 static void scrub(struct run *r)
 {
     run_expect(r, is_repaired, REPAIR_PATIENCE_US, "a rebuilt node does not catch up");
     for (unsigned i = 0; is_cluster(r) && run_goes_on(r) && i < r->plan.nodes; i++) {
-        sim_env_scrub(&r->nodes[i]);
+        run_scrub_rot(r, &r->nodes[i]);
         run_expect(r, is_repaired, REPAIR_PATIENCE_US, "a scrubbed node does not catch up");
     }
 }

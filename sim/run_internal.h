@@ -103,6 +103,8 @@ void run_finish_restore(struct run *r);
 /* Runs until those tools are idle. */
 /* Judges the scrubs of the run, has them heal an altered replica, and switches them off. */
 void run_scrubs_end(struct run *r);
+/* Has a scrub rid a machine of the damage that has not shown yet. */
+void run_scrub_rot(struct run *r, struct sim_env *e);
 /* Scrubs write entries of their own, so a check that the logs are silent calls this first. */
 void run_scrubs_stop(struct run *r);
 void run_await_backups(struct run *r);

@@ -279,6 +279,10 @@ static bool settle(struct sim_env *e)
         if (sim_disk_open_files(&e->disk) > 0) {
             world_fail(e->world, "%s left files open after a clean stop", e->name);
         }
+        if (node_wants_rebuild(e->node)) {
+            sim_env_rebuild_itself(e);
+            return false;
+        }
         bool is_switched_off = e->options.host == 0 && prng_chance(&e->prng, 500);
         sim_env_end(e, is_switched_off ? SIM_CRASH_POWER_LOSS : SIM_CRASH_KILL);
         return false;

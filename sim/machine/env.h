@@ -306,8 +306,8 @@ void sim_env_rot_any(struct sim_env *e);
  * nothing to flip.
  */
 bool sim_env_rot(struct sim_env *e);
-/* Has the operator rebuild a running node whose disk has damage that it has not noticed yet. */
-void sim_env_scrub(struct sim_env *e);
+/* Does what the program does when a node has stopped in order to be rebuilt. */
+void sim_env_rebuild_itself(struct sim_env *e);
 /* Gradually takes all disk space except left_bytes, and returns it after `us` or on healing. */
 void sim_env_fill(struct sim_env *e, uint64_t left_bytes, uint64_t us);
 

@@ -299,11 +299,14 @@ void sim_env_call_operator(struct sim_env *e, const char *text)
     call_soon(e);
 }
 
-void sim_env_scrub(struct sim_env *e)
+void sim_env_rebuild_itself(struct sim_env *e)
 {
-    if (excuse_if(EXCUSE_UNREAD_DAMAGE, e->is_up && (e->is_rotten || e->loses_rows))) {
-        sim_env_call_operator(e, "a scrub found damage; dougong rebuild");
+    if (!e->is_rotten) {
+        world_fail(e->world, "%s rebuilds itself although it is sound", e->name);
     }
+    e->is_waiting_for_operator = e->is_kept_down = true;
+    sim_env_end(e, SIM_CRASH_KILL);
+    world_schedule(e->world, MS_US, fire_operator, e, NULL, e->boot);
 }
 
 void sim_env_rebuild(struct sim_env *e)

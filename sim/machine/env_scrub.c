@@ -80,3 +80,38 @@ bool sim_env_is_scrubbing(const struct sim_env *e)
            (e->node->services.scrub.is_alive ||
             (e->open_snapshots > 0 && cuts_count_frozen(e->node->cuts) == 0));
 }
+
+void sim_env_order_scrub(struct sim_env *e, uint64_t order)
+{
+    if (sim_env_is_running(e)) {
+        struct gateway_scrub *g = &e->node->services.scrub;
+        g->order = order;
+        g->order_us = env_now_us(&e->env);
+    }
+}
+
+bool sim_env_is_scrubbed(const struct sim_env *e, uint64_t order)
+{
+    const struct node *node = e->node;
+    group_set_each(g, &node->held) {
+        const struct scrub_state *state = shard_scrub_state(node->groups[g].shard);
+        if (state->order < order || state->is_running) {
+            return false;
+        }
+    }
+    return true;
+}
+
+uint64_t sim_env_log_segment(const struct sim_env *e, bool is_oldest)
+{
+    return is_oldest ? log_segment_oldest(&e->node->log) : log_segment_newest(&e->node->log);
+}
+
+/* Unlike RocksDB, the simulated store loses its damage with the replica, so no rebuild is due. */
+void sim_env_forget_damage(struct sim_env *e)
+{
+    if (e->is_rotten && sim_env_is_running(e)) {
+        e->node->scrub.look_us = UINT64_MAX;
+    }
+    e->is_rotten = e->has_rotten_rows = false;
+}

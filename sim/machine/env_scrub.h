@@ -13,5 +13,12 @@ bool sim_env_has_frozen_rows(const struct sim_env *e);
 void sim_env_stop_scrubs(struct sim_env *e);
 /* A step whose leader has died counts until the node has released its rows. */
 bool sim_env_is_scrubbing(const struct sim_env *e);
+/* Does what DOUGONG VERIFY does on each node. It must be repeated, and the order 0 ends it. */
+void sim_env_order_scrub(struct sim_env *e, uint64_t order);
+/* From now on, any damage that the machine still has fails the run. */
+void sim_env_forget_damage(struct sim_env *e);
+/* The node must be running for these two. */
+bool sim_env_is_scrubbed(const struct sim_env *e, uint64_t order);
+uint64_t sim_env_log_segment(const struct sim_env *e, bool is_oldest);
 
 #endif

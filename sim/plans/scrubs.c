@@ -5,11 +5,13 @@
 #include <inttypes.h>
 
 #include "base/level.h"
+#include "sim/checkers/excuses.h"
 #include "sim/checkers/repeats.h"
 #include "sim/machine/env_scrub.h"
 #include "sim/run_internal.h"
 
 #define HEAL_PATIENCE_US (120 * SECOND_US)
+#define ORDER_US (500 * MS_US)
 #define COPIES_MIN 3u
 
 static uint64_t count_findings(void)
@@ -76,6 +78,42 @@ static bool have_scrubs_ended(const struct run *r)
         }
     }
     return true;
+}
+
+/* Returns true once the machine is rebuilt, or all its rows are read and its log is new. */
+static bool is_clean(const struct sim_env *e, uint64_t order, uint64_t segment)
+{
+    return !e->is_rotten ||
+           (sim_env_is_running(e) && !e->is_stopping && sim_env_is_scrubbed(e, order) &&
+            sim_env_log_segment(e, true) > segment);
+}
+
+void run_scrub_rot(struct run *r, struct sim_env *e)
+{
+    if (!run_goes_on(r) || !sim_env_is_running(e) || !(e->is_rotten || e->loses_rows)) {
+        return;
+    }
+    if (excuse_if(EXCUSE_NO_SCRUB_YET, node_level(e->node) < LEVEL_SCRUB)) {
+        sim_env_rebuild(e);
+        return;
+    }
+    uint64_t order = r->world.now_us;
+    uint64_t segment = sim_env_log_segment(e, false);
+    uint64_t until_us = r->world.now_us + world_paced(&r->world, HEAL_PATIENCE_US);
+    e->loses_rows = false;
+    while (run_goes_on(r) && !is_clean(e, order, segment)) {
+        for (unsigned i = 0; i < r->plan.nodes; i++) {
+            sim_env_order_scrub(&r->nodes[i], order);
+        }
+        run_for(r, ORDER_US);
+        if (r->world.now_us > until_us) {
+            world_fail(&r->world, "no scrub cleans %s", e->name);
+        }
+    }
+    sim_env_forget_damage(e);
+    for (unsigned i = 0; i < r->plan.nodes; i++) {
+        sim_env_order_scrub(&r->nodes[i], 0);
+    }
 }
 
 void run_scrubs_stop(struct run *r)

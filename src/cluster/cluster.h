@@ -455,6 +455,8 @@ void cluster_note_commit(struct cluster *c, uint32_t group, uint64_t index);
 bool cluster_has_caught_up(const struct cluster *c);
 /* Returns true if the groups of these nodes have majorities that keep up without them (HTTP-7). */
 bool cluster_can_spare(const struct cluster *c, const uint32_t *numbers, uint32_t count);
+/* Returns true if all other voters of this node's groups are well, and need nothing that it has. */
+bool cluster_can_refill(const struct cluster *c);
 
 /* join.c */
 void cluster_join_start(struct cluster *c);

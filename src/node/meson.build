@@ -18,6 +18,7 @@ node_lib = static_library(
         'node_recency.c',
         'node_recovery.c',
         'node_rescue.c',
+        'node_scrub.c',
         'node_services.c',
         'node_splits.c',
         'node_start.c',

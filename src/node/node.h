@@ -223,6 +223,8 @@ void node_stop(struct node *node, void (*stopped)(void *owner), void *owner);
 
 /* Returns true if the node wants to stop so that a new one starts on its directory (MOVE-14). */
 bool node_starts_over(const struct node *node);
+/* Returns true if its owner should call node_rebuild in between, and without delay (SCRUB-4). */
+bool node_wants_rebuild(const struct node *node);
 
 /* Looks for changed certificates at once, which a started node otherwise does every 2 s. */
 void node_reload(struct node *node);

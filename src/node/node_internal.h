@@ -94,6 +94,15 @@ struct last_backup {
     bool is_fetching; /* A worker reads its row. */
 };
 
+struct node_scrub {
+    uint64_t look_us;
+    uint64_t finished_ms; /* of the last scrub of the node's first group */
+    uint64_t damaged_id;  /* of the replica in which damage was found, or 0 */
+    uint32_t damaged_group;
+    bool has_looked;
+    bool wants_rebuild;
+};
+
 struct node {
     struct env *env;
     struct node_options options;
@@ -101,7 +110,8 @@ struct node {
     struct command_admin admin;
     struct evict_settings maxmemory;       /* the newest that this node has heard of */
     struct evict_settings maxmemory_shown; /* by CONFIG GET and INFO */
-    bool is_stop_wanted;                   /* set by SHUTDOWN */
+    struct node_scrub scrub;
+    bool is_stop_wanted; /* set by SHUTDOWN */
     bool is_store_open;
     bool has_caught_up;     /* A probe has found that since the start. */
     bool is_store_settling; /* A sync has begun since the leftovers were dropped at the start. */
@@ -328,6 +338,9 @@ void node_admin_fit_clients(struct node *node);
 bool node_want_stop(void *owner);
 /* Carries out a pending SHUTDOWN. Call it at the end of each turn. */
 void node_admin_flush(struct node *node);
+
+/* node_scrub.c */
+void node_scrub_flush(struct node *node);
 /* Updates the rates. Call it at the end of each turn and before reading them. */
 void node_note_rates(struct node *node);
 /* Returns the sum of the applied indexes of all local replicas. */

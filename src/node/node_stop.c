@@ -155,7 +155,7 @@ void node_stop_flush(struct node *node)
 
 bool node_starts_over(const struct node *node)
 {
-    return node->cluster.ban.starts_over;
+    return node->cluster.ban.starts_over || node_wants_rebuild(node);
 }
 
 void node_stop(struct node *node, void (*stopped)(void *owner), void *owner)

@@ -140,7 +140,7 @@ static void tidy_up(struct node *node)
     node_loading_flush(node);
     node_last_backup_flush(node);
     if (node->cluster.state == NODE_STATE_RUNNING) {
-        scrub_flush(&node->services.scrub);
+        node_scrub_flush(node);
     }
     cluster_copies_flush(&node->cluster);
     node_stop_flush(node);

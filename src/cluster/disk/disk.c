@@ -545,6 +545,9 @@ void disk_flush(struct disk *d)
         store_write_back_soon(d->store);
     }
     sync_after_burst(d);
+    if (log_garbage_wants_rotation(&d->garbage) && !disk_is_full(d)) {
+        log_rotate_early(d->log);
+    }
     if (has_room_to_sync(d)) {
         log_garbage_flush(&d->garbage);
         disk_reclaim(d);

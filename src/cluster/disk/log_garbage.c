@@ -55,6 +55,7 @@ static uint64_t oldest(const struct log_garbage *g)
 static bool is_too_long(const struct log_garbage *g)
 {
     uint64_t most = g->is_short ? closed_least(g) : g->segments_max;
+    most = oldest(g) <= g->outdated ? 0 : most;
     return g->port->newest(g->owner) - oldest(g) > most;
 }
 
@@ -83,6 +84,16 @@ void log_garbage_tick(struct log_garbage *g)
 void log_garbage_set_short(struct log_garbage *g, bool is_short)
 {
     g->is_short = is_short;
+}
+
+void log_garbage_outdate(struct log_garbage *g)
+{
+    g->outdated = g->port->newest(g->owner);
+}
+
+bool log_garbage_wants_rotation(const struct log_garbage *g)
+{
+    return g->outdated > 0 && g->port->newest(g->owner) <= g->outdated;
 }
 
 void log_garbage_sync_began(struct log_garbage *g)

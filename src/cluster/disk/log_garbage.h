@@ -53,6 +53,7 @@ struct log_garbage {
     bool is_short;           /* Closed segments are removed as early as possible. */
     bool is_waiting;         /* Copying failed and is retried after the next tick. */
     uint64_t newest_at_sync; /* newest segment when the running sync began; 0: no sync */
+    uint64_t outdated;       /* Segments up to this one go as soon as they are closed. */
     uint64_t released;       /* highest segment released */
     uint64_t copied;         /* COPYING: highest segment to release after copies_batch */
     uint64_t copies_batch;
@@ -85,6 +86,10 @@ void log_garbage_flush(struct log_garbage *g);
 void log_garbage_tick(struct log_garbage *g);
 /* Set is_short while the disk is full or the log is long, to remove all closed segments early. */
 void log_garbage_set_short(struct log_garbage *g, bool is_short);
+/* Has all segments that exist now removed as early as possible. */
+void log_garbage_outdate(struct log_garbage *g);
+/* Returns true if the segment that is being written must be closed for that. */
+bool log_garbage_wants_rotation(const struct log_garbage *g);
 /* Reports that a sync has begun. It does not cover anything appended to the log from now on. */
 void log_garbage_sync_began(struct log_garbage *g);
 /* Reports that the sync has completed. The groups must already know their new synced indexes. */

@@ -88,3 +88,35 @@ bool cluster_can_spare(const struct cluster *c, const uint32_t *numbers, uint32_
     }
     return true;
 }
+
+/* A node that was rebuilt keeps its vote in the map and in the group, until both have noticed. */
+static bool has_sound_voters(const struct cluster *c, uint32_t group)
+{
+    struct engine_config config;
+    uint32_t others = 0;
+    replica_config(c->groups[group].replica, &config);
+    for (const struct engine_member *m = config.members; m < config.members + config.count; m++) {
+        uint32_t number = replica_node(m->id);
+        if (!m->is_voter || number == c->identity.number) {
+            continue;
+        }
+        if (!map_has_node(c->map, number) || !keeps_up(c, number) ||
+            (uint32_t)m->id != replica_id_of(number, c->facts[number - 1].replica_epoch) ||
+            m->id == shard_scrub_state(c->groups[group].shard)->outvoted) {
+            return false;
+        }
+        others++;
+    }
+    return !engine_config_is_joint(&config) && others > engine_config_voters(&config) / 2;
+}
+
+bool cluster_can_refill(const struct cluster *c)
+{
+    for (uint32_t g = 0; g < c->group_count; g++) {
+        if (c->groups[g].replica != NULL && !has_sound_voters(c, g)) {
+            return false;
+        }
+    }
+    return identity_has_spare(&c->identity) && c->identity.replica_epoch < REPLICA_EPOCH_MAX &&
+           cluster_can_spare(c, &c->identity.number, 1);
+}

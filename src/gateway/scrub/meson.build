@@ -1,6 +1,6 @@
 scrub_lib = static_library(
     'room_scrub',
-    files('schedule.c', 'step.c', 'verdict.c', 'verify.c'),
+    files('schedule.c', 'step.c', 'turn.c', 'verdict.c', 'verify.c'),
     include_directories: root_inc,
     dependencies: [routine_dep],
 )

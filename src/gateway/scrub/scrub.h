@@ -24,12 +24,17 @@ struct gateway_scrub {
     uint64_t order_us;
     uint32_t group; /* of the running or last step */
     bool is_alive;
+    bool is_asking_turn;
+    uint64_t turn_ends_us;
 };
 
 extern const struct service scrub_service;
 
 /* Call this in every turn in which the node runs. */
 void scrub_flush(struct gateway_scrub *g);
+
+/* Returns true while no other node may begin to rebuild itself. Otherwise it asks for that turn. */
+bool scrub_has_rebuild_turn(struct gateway_scrub *g);
 
 /* This describes the groups that the node leads. */
 struct scrub_summary {

@@ -10,6 +10,7 @@
 #include "base/config/manual.h"
 #include "base/config/options.h"
 #include "base/version.h"
+#include "cluster/identity/rebuild.h"
 #include "gateway/session/failures.h"
 #include "node/node.h"
 #include "node/readiness.h"
@@ -239,6 +240,18 @@ static bool keep_files(struct uv_env *env, const struct options *o, struct node_
     return out->sentinel_files > 0;
 }
 
+/* A failure needs no handling here, because the next start refuses a directory that is half done.
+ */
+static void rebuild(const char *data_dir)
+{
+    struct uv_env *env = uv_env_create();
+    struct error error;
+    if (node_rebuild(uv_env_port(env), data_dir, &error) != STATUS_OK) {
+        usage_error("%s", error.text);
+    }
+    uv_env_destroy(env);
+}
+
 static int run_node(struct configuration *c, struct sibling *sibling, bool *out_starts_over)
 {
     const struct options *options = &c->options;
@@ -293,11 +306,15 @@ static int run_node(struct configuration *c, struct sibling *sibling, bool *out_
     }
     int exit_status = usage_exit_status(s, &error);
     *out_starts_over = node_starts_over(program.node) && !program.is_terminated;
+    bool rebuilds = *out_starts_over && node_wants_rebuild(program.node);
     audit_file_close(&audit);
     uv_env_destroy(program.env);
     dumper_deinit(&dumper);
     http_port_deinit(&http);
     node_destroy(program.node);
+    if (rebuilds) {
+        rebuild(options->node.data_dir);
+    }
     return exit_status;
 }
 

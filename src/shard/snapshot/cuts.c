@@ -37,6 +37,7 @@ struct cut_read {
     struct frozen_group group;
     uint64_t head;
     uint64_t digested_bytes; /* They count towards the rate, although they are not sent. */
+    bool has_met_damage;
     struct store_visit pass;
     struct record_chunk chunk; /* It has records only while some of its pieces are still due. */
     struct buf reply;
@@ -57,6 +58,7 @@ struct cuts {
     uint64_t due_us;
     uint32_t read_count;
     struct cut_read *running;
+    uint32_t damaged_group; /* or CUTS_NO_DAMAGE */
     bool is_disk_full;
     bool is_stopped;
 };
@@ -254,6 +256,11 @@ void cuts_complete_for_scrub(struct cuts *c, const struct cut_name *name, uint64
     b->awaits_cut = false;
 }
 
+uint32_t cuts_damaged_group(const struct cuts *c)
+{
+    return c->damaged_group;
+}
+
 /* Damage does not halt the node here. The group's leader decides what becomes of the replica. */
 static enum status read_digest(struct store_visit *pass)
 {
@@ -262,6 +269,7 @@ static enum status read_digest(struct store_visit *pass)
     struct scrub_digest digest =
         frozen_group_digest(&r->group, scrub_position_decode(&d), r->head, r->request.bytes);
     r->digested_bytes = digest.bytes;
+    r->has_met_damage = digest.is_damaged;
     cut_reply_append(&r->reply, &(struct cut_reply){0});
     scrub_digest_append(&r->reply, &digest);
     return STATUS_OK;
@@ -352,6 +360,7 @@ static void on_read(struct store_visit *pass)
     if (pass->status != STATUS_OK && b != NULL) {
         give_up(c, b, "its rows are damaged; stop it and run `dougong rebuild`");
     }
+    c->damaged_group = r->has_met_damage ? r->request.name.group : c->damaged_group;
     c->due_us += (r->reply.size + r->digested_bytes) * SECOND_US / c->rate;
     r->sent_bytes += r->reply.size;
     if (!c->is_stopped && r->acknowledged_bytes != CUTS_CANCEL) {
@@ -480,6 +489,7 @@ struct cuts *cuts_create(struct env *env, struct store *store, uint64_t rate)
     c->rate = rate > 0 ? rate : SNAPSHOT_RATE_DEFAULT;
     c->timer.cb = env_timer_do_nothing;
     list_init(&c->reads);
+    c->damaged_group = CUTS_NO_DAMAGE;
     backups_each(b, c) {
         list_init(&b->cuts);
     }

@@ -54,6 +54,9 @@ MUST_CHECK bool cuts_begin_scrub(struct cuts *c, uint64_t id);
 bool cuts_expect_for_scrub(struct cuts *c, uint64_t id);
 /* Call this right after cuts_freeze. `head` is the hash of the state that has no current rows. */
 void cuts_complete_for_scrub(struct cuts *c, const struct cut_name *name, uint64_t head);
+#define CUTS_NO_DAMAGE UINT32_MAX
+/* Returns the last group whose rows a scrub could not read on this node, or CUTS_NO_DAMAGE. */
+uint32_t cuts_damaged_group(const struct cuts *c);
 
 struct cut_asker {
     /* Borrows an encoded reply, which is empty if the state is not here. */

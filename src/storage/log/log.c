@@ -152,6 +152,7 @@ static void plan_rotation(struct log *log)
     ensure(log->prepared != NULL);
     reached("log: segment rotated");
     log->is_rotating = true;
+    log->wants_rotation = false;
     log->batch_next++;
     log->rotated = log->segment;
     log->rotated.id++;
@@ -219,7 +220,7 @@ static bool has_place(struct log *log)
     if (!log_segments_newest(&log->segments)->has_start) {
         open_segment(log);
     }
-    if (fits_in_segment(log)) {
+    if (fits_in_segment(log) && !(log->wants_rotation && log_files_is_prepared(log))) {
         return true;
     }
     if (log_files_is_prepared(log)) {
@@ -240,6 +241,20 @@ void log_flush(struct log *log)
     if (!log->write.is_running && !is_empty && has_place(log)) {
         start_write(log);
     }
+}
+
+void log_rotate_early(struct log *log)
+{
+    if (log->closed != NULL || log_segment_newest(log) != log->segment.id || log->is_rotating) {
+        return;
+    }
+    if (!log_files_is_prepared(log)) {
+        log_files_prepare(log);
+        return;
+    }
+    log->wants_rotation = true;
+    log->gathering_flags = log->gathering_count == 0 ? LOG_BATCH_END_MARKER : 0;
+    log_flush(log);
 }
 
 /* ---- the worker's part ----------------------------------------------------------------------- */

@@ -111,7 +111,8 @@ struct log {
     struct log_batch_header writing_header;
     bool writing_has_start;
     bool writing_is_of_group;
-    bool is_rotating; /* The batch in flight goes to the next segment, after a seal. */
+    bool wants_rotation; /* see log_rotate_early */
+    bool is_rotating;    /* The batch in flight goes to the next segment, after a seal. */
     struct log_segment_header rotated;
     uint64_t write_started_us;
     uint64_t last_write_us; /* how long the last write and sync took */
@@ -246,6 +247,8 @@ uint64_t log_segment_batch_last(const struct log *log, uint64_t segment);
  * log_segment_newest.
  */
 void log_release(struct log *log, uint64_t segment);
+/* Begins a new segment although this one has room. Repeat the call until that has happened. */
+void log_rotate_early(struct log *log);
 /* Returns the size of all log files, including the next segment once its preparation has begun. */
 uint64_t log_disk_bytes(const struct log *log);
 /* Returns the part of that which lies in spare files. */

@@ -5,6 +5,7 @@ import ctypes
 import ctypes.util
 import random
 import re
+from pathlib import Path
 
 import helpers  # noqa: F401
 from disks.test_damage import flip, tables
@@ -145,15 +146,25 @@ def test_damage_does_not_halt_the_only_copy():
     check(node.is_running(), f"the scrub has halted the node: {node.said()}")
 
 
-def test_a_damaged_replica_is_outvoted():
-    """A compaction may halt its node at any time afterwards, so only the others are asked."""
-    node = damaged(3).nodes[0]
-    order = facts_of(node.call("DOUGONG", "VERIFY")[0])["order"]
+def test_a_node_with_a_damaged_table_rebuilds_itself():
+    cluster = damaged(3)
+    node = cluster.nodes[-1]
+    check_says(cluster.nodes[0].verb("verify"), "the replica on node 3", "replaced 1")
+    cluster.wait_healthy()
+    check(node.is_running() and "store_damaged" in node.said(), f"no rebuild: {node.said()}")
+    check(Path(node.data, "damaged.1/store").is_dir(), "the old files are gone")
+    check("replaced" not in node.verb("verify"), "the second scrub finds something")
 
-    def is_outvoted():
-        return facts_of(node.call("DOUGONG", "VERIFY", order)[1])["replaced_node"] == 3
 
-    wait_until(is_outvoted, SETTLE_SECONDS, "the verdict")
+def test_a_scrub_leaves_no_old_log():
+    (node,) = Members(1, 1).start().nodes
+    node.call("SET", "key", "value")
+    (segment,) = [path for path in Path(node.data, "log").iterdir() if b"value" in path.read_bytes()]
+    flip(segment, [segment.read_bytes().index(b"value")])
+    node.verb("verify")
+    wait_until(lambda: not segment.exists(), SETTLE_SECONDS, "the end of the damaged segment")
+    node.kill()
+    check_eq(node.start().call("GET", "key"), b"value", "the key")
 
 
 def test_a_large_object_is_compared_in_pieces():
