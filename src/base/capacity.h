@@ -26,6 +26,12 @@ static inline uint64_t capacity_here(struct capacity c, uint64_t limit)
     return grows ? limit * *c.max_clients / LIMIT_DEFAULT_CONNECTIONS : limit;
 }
 
+/* Returns whether so many bytes fit into a share of a small node, which grows likewise (MEM-7). */
+static inline bool capacity_has_memory(struct capacity c, uint64_t share, uint64_t bytes)
+{
+    return bytes <= share || bytes <= capacity_here(c, share);
+}
+
 /* Returns the limit for the clients of another node, whose setting is not known here. */
 static inline uint64_t capacity_of_peer(struct capacity c, uint64_t limit)
 {

@@ -2,6 +2,7 @@
  * src/messaging/pubsub. */
 #include "command/pubsub.h"
 
+#include "base/env/shares.h"
 #include "base/level.h"
 #include "base/protocol/resp_reply.h"
 #include "base/protocol/resp_writer.h"
@@ -263,6 +264,10 @@ static bool names_fit(struct command_call *call, enum topic_kind kind)
         if (!name_fits(call, (struct topic_name){kind, call->args[i]})) {
             return false;
         }
+    }
+    if (!pubsub_has_memory(call->server->pubsub, call->arg_count - 1, name_bytes_after(call, 0))) {
+        resp_write_error(call->reply, "ERR there is no room for more subscriptions " MEMORY_HINT);
+        return false;
     }
     if (!pubsub_has_room(call->server->pubsub, call->arg_count - 1, name_bytes_after(call, 0))) {
         resp_write_errorf(call->reply,

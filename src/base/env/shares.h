@@ -31,6 +31,9 @@ enum share {
     SHARE_SCRIPTS = 8,         /* Lua */
     SHARE_SCRIPT_TEXTS = 128,  /* each of the two caches of scripts */
     SHARE_MESSAGES = 64,       /* published messages that wait for their delivery */
+    SHARE_SUBSCRIPTIONS = 16,  /* those of this node, and the names of all others */
+    SHARE_WAITS = 16,          /* the keys that blocked clients wait for */
+    SHARE_TRACKING = 32,       /* tracked keys and prefixes */
     SHARE_SOCKET = 8192,       /* what the kernel has not yet sent to one client */
     SHARE_CLIENTS = 65536,     /* This gives the default of --maxclients. */
 };
@@ -70,6 +73,18 @@ uint64_t memory_budget_of(uint64_t bytes);
 static inline bool memory_is_any_small(const struct env *env)
 {
     return env->memory.least_bytes != 0;
+}
+
+/* Returns the share of the smallest node, for what the clients of one make others keep. */
+static inline uint64_t memory_least_share(const struct env *env, enum share share)
+{
+    return memory_is_any_small(env) ? env->memory.least_bytes / share : MEMORY_UNBOUNDED;
+}
+
+/* Continues an error that names a fixed limit, which a share may have lowered. */
+static inline const char *memory_or_fewer(const struct env *env)
+{
+    return memory_is_any_small(env) ? ", or fewer " MEMORY_HINT : "";
 }
 
 /* Limits a command, a transaction, and what either writes. */

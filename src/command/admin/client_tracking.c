@@ -1,5 +1,6 @@
 #include "command/admin/client_tracking.h"
 
+#include "base/env/shares.h"
 #include "base/protocol/resp_writer.h"
 #include "command/admin/client_filter.h"
 #include "command/admin/clients.h"
@@ -148,12 +149,17 @@ static bool overlaps(struct command_call *call, struct bytes a, struct bytes b, 
 /* Writes an error unless the tracker can take the prefixes. */
 static bool prefixes_fit(struct command_call *call, struct tracker *t, const struct options *o)
 {
-    if (o->has_long_prefix || !tracker_has_room(t, o->prefix_count > 0 ? o->prefix_count : 1)) {
+    size_t count = o->prefix_count > 0 ? o->prefix_count : 1;
+    if (o->has_long_prefix || !tracker_has_room(t, count)) {
         resp_write_errorf(call->reply,
                           "ERR a prefix has at most %u bytes, a client %u prefixes, and a node %u",
                           LIMIT_PREFIX_BYTES,
                           LIMIT_CLIENT_PREFIXES,
                           LIMIT_PREFIXES);
+        return false;
+    }
+    if (!tracker_has_memory(t, count)) {
+        resp_write_error(call->reply, "ERR there is no room for more prefixes " MEMORY_HINT);
         return false;
     }
     for (size_t i = 0; i < o->prefix_count; i++) {

@@ -15,6 +15,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/env/shares.h"
 #include "base/protocol/resp_writer.h"
 #include "gateway/locker/internal.h"
 #include "model/lock/notice.h"
@@ -528,9 +529,10 @@ static void go_on(struct acquisition *a)
         a->has_failed = true;
         resp_write_errorf(&a->failure,
                           "ERR the clients of a node may have at most %u waits for every %u of "
-                          "maxclients",
+                          "maxclients%s",
                           LIMIT_WAIT_KEYS,
-                          LIMIT_DEFAULT_CONNECTIONS);
+                          LIMIT_DEFAULT_CONNECTIONS,
+                          memory_or_fewer(a->operation.locker->options.env));
     }
     if (a->has_failed) {
         wind_up(a);

@@ -22,6 +22,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/env/shares.h"
 #include "base/mem.h"
 #include "base/protocol/resp_reply.h"
 #include "base/protocol/resp_writer.h"
@@ -640,10 +641,11 @@ static void fall_asleep(struct session_block *b)
     if (!begin_waiting(session, b)) {
         resp_write_errorf(&b->request->reply,
                           "ERR the clients of a node may wait for at most %u keys of %u bytes "
-                          "together, for every %u of maxclients; %s",
+                          "together, for every %u of maxclients%s; %s",
                           LIMIT_WAIT_KEYS,
                           LIMIT_WAIT_KEYS_BYTES,
                           LIMIT_DEFAULT_CONNECTIONS,
+                          memory_or_fewer(session->server->env),
                           is_of_pipelines(b) ? "the command has found no entry"
                                              : "the command was not executed");
         finish(b);

@@ -4,6 +4,7 @@
  */
 #include "base/assert.h"
 #include "base/codec.h"
+#include "base/env/shares.h"
 #include "base/mem.h"
 #include "base/protocol/resp_writer.h"
 #include "messaging/notify/notify_internal.h"
@@ -17,6 +18,8 @@
 #define NEW_MARK_STEPS 5000u
 /* Keys that share one of these stamps cause needless invalidations for each other. */
 #define STAMPS 16384u
+/* A mark takes about this much with its row, besides its key. */
+#define MARK_BYTES 256u
 
 /* This says when keys last changed, by the number of the node's latest read at that time. */
 struct stamp {
@@ -131,15 +134,25 @@ static void sweep(struct notify *n, unsigned most)
     }
 }
 
+static bool has_room(const struct notify *n, struct bytes key)
+{
+    const struct tracking *k = &n->tracking;
+    struct capacity c = n->options.capacity;
+    uint64_t key_bytes = k->mark_key_bytes + key.size;
+    return k->marks.count < capacity_here(c, LIMIT_TRACKED_KEYS) &&
+           key_bytes <= capacity_here(c, LIMIT_TRACKED_KEYS_BYTES) &&
+           capacity_has_memory(c,
+                               memory_share(n->options.env, SHARE_TRACKING),
+                               k->marks.count * MARK_BYTES + key_bytes + k->prefix_bytes);
+}
+
 static struct mark *add_mark(struct notify *n, struct bytes key, uint64_t client_id)
 {
     struct tracking *k = &n->tracking;
     struct omap_item item;
     k->marking_steps += NEW_MARK_STEPS;
     sweep(n, SWEEP_MARKS_EACH);
-    while (k->marks.count >= capacity_here(n->options.capacity, LIMIT_TRACKED_KEYS) ||
-           k->mark_key_bytes + key.size >
-               capacity_here(n->options.capacity, LIMIT_TRACKED_KEYS_BYTES)) {
+    while (k->marks.count > 0 && !has_room(n, key)) {
         remove_mark(n, container_of(k->marks_by_age.next, struct mark, age_link));
     }
     struct bytes name = name_of(k, key, client_id);

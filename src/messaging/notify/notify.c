@@ -259,7 +259,7 @@ struct notify *notify_create(const struct notify_options *options)
     channel_init(&n->channel,
                  options->channels,
                  options->is_for_znodes ? &feeds_znodes_protocol : &feeds_protocol);
-    tracking_init(&n->tracking, options->hash_seed);
+    tracking_init(&n->tracking, options);
     init_changes(n, &n->queue);
     buf_init(&n->topic, BUF_UNBOUNDED);
     for (uint32_t group = 1; group <= options->slots->group_max; group++) {

@@ -87,6 +87,7 @@ struct tracking {
     size_t owed_at;         /* The bytes before this are done. */
     struct list prefixes;   /* struct prefix */
     uint64_t prefix_count;
+    uint64_t prefix_bytes;  /* their memory */
     struct list due;        /* struct prefix */
     struct writer *writers; /* NULL until a client with NOLOOP writes */
     struct stamp *stamps;   /* by the hash of a key; NULL until late marks are expected */
@@ -145,7 +146,7 @@ void merge_sources(struct feed *f, struct changes *queue);
 bool notify_has_audience(const struct notify *n);
 
 /* trackers.c */
-void tracking_init(struct tracking *k, uint64_t hash_seed);
+void tracking_init(struct tracking *k, const struct notify_options *options);
 void tracking_deinit(struct tracking *k);
 struct tracker *tracker_find(const struct tracking *k, uint64_t id);
 /* Invalidates `count` keys, which are bulk strings. A count of 0 stands for all keys. */

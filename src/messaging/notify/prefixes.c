@@ -1,4 +1,5 @@
 /* This file implements BCAST: a client hears of all changed keys that begin with its prefixes. */
+#include "base/env/shares.h"
 #include "base/mem.h"
 #include "base/protocol/resp_writer.h"
 #include "messaging/notify/notify_internal.h"
@@ -10,6 +11,14 @@ bool tracker_has_room(const struct tracker *t, size_t count)
 {
     return t->prefix_count + count <= LIMIT_CLIENT_PREFIXES &&
            t->notify->tracking.prefix_count + count <= LIMIT_PREFIXES;
+}
+
+/* No prefix can be dropped to make room, so they leave half of the share to the marks. */
+bool tracker_has_memory(const struct tracker *t, size_t count)
+{
+    const struct notify *n = t->notify;
+    return n->tracking.prefix_bytes + count * (sizeof(struct prefix) + LIMIT_PREFIX_BYTES) <=
+           memory_share(n->options.env, SHARE_TRACKING) / 2;
 }
 
 void tracker_add_prefix(struct tracker *t, struct bytes name)
@@ -32,6 +41,7 @@ void tracker_add_prefix(struct tracker *t, struct bytes name)
     list_append(&t->notify->tracking.prefixes, &p->all_link);
     t->prefix_count++;
     t->notify->tracking.prefix_count++;
+    t->notify->tracking.prefix_bytes += sizeof *p + name.size;
 }
 
 void prefixes_forget(struct tracker *t)
@@ -40,6 +50,7 @@ void prefixes_forget(struct tracker *t)
         struct prefix *p = container_of(link, struct prefix, link);
         list_remove(&p->all_link);
         list_remove(&p->due_link);
+        t->notify->tracking.prefix_bytes -= sizeof *p + p->name.size;
         buf_deinit(&p->keys);
         mem_free(p);
     }
@@ -72,14 +83,22 @@ bool prefix_matches(const struct prefix *p, struct bytes key)
     return p->name.size <= key.size && bytes_equal(p->name, bytes_of(key.data, p->name.size));
 }
 
+/* Each client gets a copy without a pause. Beyond the share, a null stands for a long key. */
 void prefixes_change(struct notify *n, struct bytes key, uint32_t writer)
 {
+    uint64_t copied = 0;
     list_each(link, &n->tracking.prefixes) {
         struct prefix *p = container_of(link, struct prefix, all_link);
         n->steps += 2 + p->name.size / sizeof(uint64_t);
-        if (prefix_matches(p, key) && !tracker_is_writer(p->tracker, writer) &&
-            !tracker_was_told(p->tracker, key)) {
+        if (!prefix_matches(p, key) || tracker_is_writer(p->tracker, writer) ||
+            tracker_was_told(p->tracker, key)) {
+            continue;
+        }
+        copied += key.size;
+        if (copied <= memory_share(n->options.env, SHARE_TRACKING)) {
             add_key(n, p, key);
+        } else {
+            tracker_invalidate_all(p->tracker);
         }
     }
 }

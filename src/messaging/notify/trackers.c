@@ -1,5 +1,6 @@
 /* This file keeps the trackers, and sends their invalidations in order with their replies. */
 #include "base/assert.h"
+#include "base/env/shares.h"
 #include "base/mem.h"
 #include "base/protocol/resp_writer.h"
 #include "messaging/notify/notify_internal.h"
@@ -21,15 +22,15 @@ struct held {
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
 
-void tracking_init(struct tracking *k, uint64_t hash_seed)
+void tracking_init(struct tracking *k, const struct notify_options *options)
 {
-    k->marks.seed = hash_seed;
+    k->marks.seed = options->hash_seed;
     list_init(&k->active);
     list_init(&k->marks_by_age);
     list_init(&k->void_marks);
     list_init(&k->prefixes);
     list_init(&k->due);
-    buf_init(&k->owed, LIMIT_TRACKED_KEYS_BYTES);
+    buf_init(&k->owed, MIN(LIMIT_TRACKED_KEYS_BYTES, memory_share(options->env, SHARE_TRACKING)));
     buf_init(&k->name, BUF_UNBOUNDED);
     buf_init(&k->keys, BUF_UNBOUNDED);
     buf_init(&k->frame, BUF_UNBOUNDED);

@@ -73,6 +73,8 @@ static inline size_t tracker_held_bytes(const struct tracker *t)
 
 /* Returns whether the limits allow that many more prefixes. */
 bool tracker_has_room(const struct tracker *t, size_t count);
+/* Returns whether they also fit into the share of a small node, however long they are (MEM-7). */
+bool tracker_has_memory(const struct tracker *t, size_t count);
 /* Copies the name. Nothing happens if the tracker has that prefix already. */
 void tracker_add_prefix(struct tracker *t, struct bytes name);
 

@@ -85,6 +85,8 @@ bool pubsub_has_majority(const struct pubsub *p);
 bool pubsub_knows_commits(struct pubsub *p);
 /* Returns whether this node can take that many more subscriptions, with names of that size. */
 bool pubsub_has_room(const struct pubsub *p, size_t count, size_t name_bytes);
+/* Returns whether they also fit into the share of the smallest node (MEM-7). */
+bool pubsub_has_memory(const struct pubsub *p, size_t count, size_t name_bytes);
 /* Keeps such room for an active subscriber, until the next call or until it leaves. */
 void pubsub_reserve(struct pubsub *p, struct subscriber *s, size_t count, size_t name_bytes);
 /* Nothing happens if the subscription exists already, or does not exist. */

@@ -1,5 +1,6 @@
 /* This file keeps the subscriptions of this node's clients, and delivers messages to them. */
 #include "base/assert.h"
+#include "base/env/shares.h"
 #include "base/mem.h"
 #include "base/protocol/resp_writer.h"
 #include "messaging/pubsub/pins.h"
@@ -9,6 +10,9 @@
 
 /* So many subscribers are not in the CPU's caches, and a delivery takes this many times as long. */
 #define COLD_FACTOR 4u
+/* These are about what the two take with their places in the maps, besides the name. */
+#define SUBSCRIPTION_BYTES 112u
+#define TOPIC_BYTES 200u
 
 struct subscriptions {
     struct list link; /* in pubsub.subscribers; unlinked once it is dropped or has left */
@@ -89,6 +93,19 @@ static struct subscriptions *subscriptions_of(struct pubsub *p, struct subscribe
         }
     }
     return s->all;
+}
+
+/* Every node keeps all names, so those of other nodes count, and the smallest node decides. */
+bool pubsub_has_memory(const struct pubsub *p, size_t count, size_t name_bytes)
+{
+    count += p->reserved_count;
+    name_bytes += p->reserved_bytes;
+    uint64_t names = p->topics.bytes - p->topics.count * sizeof(struct topic) + name_bytes;
+    uint64_t each = TOPIC_BYTES + p->link_count * sizeof(uint32_t);
+    return capacity_has_memory(p->options.capacity,
+                               memory_least_share(p->options.env, SHARE_SUBSCRIPTIONS),
+                               names + (p->topics.count + count) * each +
+                                   (p->subscription_count + count) * SUBSCRIPTION_BYTES);
 }
 
 bool pubsub_has_room(const struct pubsub *p, size_t count, size_t name_bytes)

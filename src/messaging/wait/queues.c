@@ -8,6 +8,7 @@
  */
 #include "base/assert.h"
 #include "base/endian.h"
+#include "base/env/shares.h"
 #include "base/mem.h"
 #include "messaging/wait/waits_internal.h"
 
@@ -288,6 +289,16 @@ void queues_leave(struct waits *w, uint32_t node, uint64_t id)
     registration_destroy(w, r);
 }
 
+/* Each gateway keeps to one share, but all of them together may exceed it here (MEM-7). */
+static bool has_memory(const struct waits *w)
+{
+    uint64_t bytes = w->registrations.count * WAIT_REGISTRATION_BYTES +
+                     w->queues.count * WAIT_QUEUE_BYTES + 2 * w->queues.bytes;
+    return capacity_has_memory(w->options.capacity,
+                               memory_share(w->options.env, SHARE_WAITS),
+                               bytes);
+}
+
 void queues_register(struct waits *w, uint32_t node, const struct wait_record *record)
 {
     if (record->term != w->services[record->group].term) {
@@ -297,13 +308,14 @@ void queues_register(struct waits *w, uint32_t node, const struct wait_record *r
     if (old != NULL) {
         registration_destroy(w, old);
     }
-    if (w->loads[node].count < capacity_of_peer(w->options.capacity, LIMIT_WAIT_KEYS) &&
+    if (has_memory(w) &&
+        w->loads[node].count < capacity_of_peer(w->options.capacity, LIMIT_WAIT_KEYS) &&
         w->loads[node].bytes + record->name.size <=
             capacity_of_peer(w->options.capacity, LIMIT_WAIT_KEYS_BYTES)) {
         enqueue(w, node, record);
         return;
     }
-    /* Groups that this node wrongly believes to lead take the room, so the waiter has to poll. */
+    /* Other gateways or groups that it wrongly believes to lead take the room: the waiter polls. */
     struct wait_record notice = *record;
     notice.type = WAIT_NOTICE;
     notice.name = (struct bytes){0};

@@ -3,6 +3,7 @@
  * again after each change of leader or link (WAIT-2), and passes notices and timeouts on.
  */
 #include "base/assert.h"
+#include "base/env/shares.h"
 #include "base/mem.h"
 #include "messaging/wait/waits_internal.h"
 
@@ -201,6 +202,18 @@ void waiters_hear_answer(struct waits *w, uint32_t node, const struct wait_recor
 
 /* ---- waiters --------------------------------------------------------------------------------- */
 
+/* Any node may come to lead, and then has a registration and a queue for each demand (MEM-7). */
+static bool has_room(const struct waits *w, uint64_t count, uint64_t name_bytes)
+{
+    struct capacity c = w->options.capacity;
+    uint64_t each = WAIT_DEMAND_BYTES + WAIT_REGISTRATION_BYTES + WAIT_QUEUE_BYTES;
+    return count <= capacity_here(c, LIMIT_WAIT_KEYS) &&
+           name_bytes <= capacity_here(c, LIMIT_WAIT_KEYS_BYTES) &&
+           capacity_has_memory(c,
+                               memory_least_share(w->options.env, SHARE_WAITS),
+                               count * each + 3 * name_bytes);
+}
+
 bool waits_begin(struct waits *w,
                  struct waiter *waiter,
                  const struct wait_name *names,
@@ -212,8 +225,7 @@ bool waits_begin(struct waits *w,
     for (size_t i = 0; i < name_count; i++) {
         bytes += names[i].name.size;
     }
-    if (w->load.count + name_count > capacity_here(w->options.capacity, LIMIT_WAIT_KEYS) ||
-        w->load.bytes + bytes > capacity_here(w->options.capacity, LIMIT_WAIT_KEYS_BYTES)) {
+    if (!has_room(w, w->load.count + name_count, w->load.bytes + bytes)) {
         return false;
     }
     w->load.count += name_count;

@@ -81,7 +81,7 @@ struct waiter {
 
 /*
  * Begins to wait, for ever if timeout_ms is 0. The names are copied. Returns false if the node's
- * waiters would exceed LIMIT_WAIT_KEYS or LIMIT_WAIT_KEYS_BYTES.
+ * waiters would exceed LIMIT_WAIT_KEYS, LIMIT_WAIT_KEYS_BYTES or SHARE_WAITS.
  */
 MUST_CHECK bool waits_begin(struct waits *w,
                             struct waiter *waiter,

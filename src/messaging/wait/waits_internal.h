@@ -8,6 +8,11 @@
 #include "messaging/wait/waits.h"
 #include "replication/peer/channel.h"
 
+/* These are about what each takes with its places in the maps, besides its name. */
+#define WAIT_DEMAND_BYTES 192u
+#define WAIT_REGISTRATION_BYTES 256u
+#define WAIT_QUEUE_BYTES 320u
+
 /* Counts the names that one gateway waits for. */
 struct wait_load {
     uint64_t count;

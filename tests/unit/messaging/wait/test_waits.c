@@ -1,5 +1,6 @@
 /* Three nodes wait for one name of group 1, on a network that the test moves by hand. */
 #include "base/codec.h"
+#include "base/env/shares.h"
 #include "base/mem.h"
 #include "fake_env.h"
 #include "harness.h"
@@ -521,6 +522,30 @@ TEST(records_wait_for_room)
     CHECK_TEXT(happened(w), "");
     w->members[1].is_full = false;
     CHECK_TEXT(happened(w), "0");
+    world_stop(w);
+}
+
+TEST(a_small_leader_lets_the_waiters_beyond_its_share_poll)
+{
+    struct world *w = world_start();
+    struct wait_name names[80];
+    const size_t size = 60 * KIB;
+    uint8_t *text = mem_alloc_zero(size + 2 * COUNT_OF(names));
+    text[size - 1] = 1;
+    for (uint32_t node = 1; node <= NODES; node++) {
+        w->members[node].env.base.memory.bytes = MEMORY_BYTES_MIN;
+        w->members[node].env.base.memory.least_bytes = MEMORY_BYTES_MIN;
+    }
+    for (unsigned client = 0; client < 2; client++) {
+        for (size_t i = 0; i < COUNT_OF(names); i++) {
+            names[i] = (struct wait_name){1, bytes_of(text + client * COUNT_OF(names) + i, size)};
+        }
+        struct waiter *waiter = prepare(w, client, 2 + client, 1);
+        CHECK(waits_begin(waits_of(w, client), waiter, names, COUNT_OF(names), 0));
+        CHECK(!waits_begin(waits_of(w, client), &(struct waiter){0}, names, 20, 0));
+        CHECK_EQ(happened(w)[0], client == 0 ? '\0' : '1');
+    }
+    mem_free(text);
     world_stop(w);
 }
 
