@@ -2,6 +2,9 @@
 #include "base/env/shares.h"
 #include "node/node_internal.h"
 
+/* A group may take at least this part of the room for locks before the node looks again. */
+#define LOCK_ROOM_PARTS 4u
+
 bool node_has_memory_for_entries(const void *owner)
 {
     const struct node *node = owner;
@@ -28,8 +31,33 @@ static void shed_entries(struct node *node)
     }
 }
 
+/*
+ * Locks may crowd in one group, so no group has a fixed part. Each may grow by a part of what is
+ * free, because the entries of several may be under way at once (MEM-8).
+ */
+static void share_lock_memory(struct node *node)
+{
+    uint64_t share = memory_least_share(node->env, SHARE_LOCKS);
+    uint64_t used = 0;
+    uint64_t parts = 0;
+    group_set_each(g, &node->held) {
+        used += shard_lock_memory(node->groups[g].shard);
+        parts += g > 0 && parts < LOCK_ROOM_PARTS ? 1 : 0;
+    }
+    uint64_t more = used < share ? (share - used) / MAX(parts, 1) : 0;
+    uint64_t excess = used > share ? used - share : 0;
+    group_set_each(g, &node->held) {
+        struct shard *s = node->groups[g].shard;
+        uint64_t own = shard_lock_memory(s);
+        shard_allow_locks(s, own + more - MIN(own, excess));
+    }
+}
+
 void node_memory_flush(struct node *node)
 {
+    if (memory_is_any_small(node->env)) {
+        share_lock_memory(node);
+    }
     if (memory_is_small(node->env)) {
         shed_entries(node);
     }

@@ -417,6 +417,10 @@ bool shard_has_waited(const struct shard *s, uint64_t number);
 bool shard_leads_leases(const struct shard *s);
 /* Counts the holders, waiters, delays and sessions. */
 uint64_t shard_lease_count(const struct shard *s);
+/* Estimates their memory. */
+uint64_t shard_lock_memory(const struct shard *s);
+/* Says how far the entries that this replica proposes let that grow, if a node is small (MEM-8). */
+void shard_allow_locks(struct shard *s, uint64_t bytes);
 struct lock_counts shard_lock_counts(const struct shard *s);
 /* Tells what the last order has seen of ZooKeeper's tree. A leader knows from its first sweep on.
  */

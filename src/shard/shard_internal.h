@@ -65,6 +65,7 @@ struct shard {
     struct vote_ages *votes;
     struct script_queue *script_queue;
     struct lease_watch *leases;
+    uint64_t lock_bytes_allowed; /* by shard_allow_locks, and plenty before its first call */
     struct znode_sweeper *sweeper;
     struct backlog_watch *backlog;
     struct runahead *runahead; /* NULL unless it runs */

@@ -31,6 +31,7 @@ enum share {
     SHARE_SCRIPTS = 8,         /* Lua */
     SHARE_SCRIPT_TEXTS = 128,  /* each of the two caches of scripts */
     SHARE_MESSAGES = 64,       /* published messages that wait for their delivery */
+    SHARE_LOCKS = 16,          /* holders, waiters and sessions, also those of ZooKeeper */
     SHARE_SUBSCRIPTIONS = 16,  /* those of this node, and the names of all others */
     SHARE_WAITS = 16,          /* the keys that blocked clients wait for */
     SHARE_TRACKING = 32,       /* tracked keys and prefixes */

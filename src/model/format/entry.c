@@ -2,6 +2,8 @@
 
 #include "base/assert.h"
 #include "base/codec.h"
+#include "base/numbers.h"
+#include "base/units.h"
 
 #define ENTRY_VERSION 2u
 #define ARG_HEADER_BYTES 4u
@@ -10,6 +12,28 @@
 #define STAMP_BYTES 16u
 #define RANGE_VERSION_AT 5u
 #define FLAG_REWINDS 1u
+/* The six bits above that flag hold lock_steps. All of them are about twice the budget. */
+#define LOCK_STEPS_MAX 63u
+#define LOCK_STEPS_IN_BUDGET 32u
+#define FLAGS_KNOWN (FLAG_REWINDS | LOCK_STEPS_MAX << 1)
+
+/* A budget of 0 is one that is too high for its byte. */
+static uint64_t lock_step_bytes(const struct entry_header *h)
+{
+    return (uint64_t)(h->budget_mib > 0 ? h->budget_mib : UINT8_MAX + 1u) * MIB /
+           LOCK_STEPS_IN_BUDGET;
+}
+
+void entry_limit_locks(struct entry_header *h, uint64_t bytes)
+{
+    uint64_t step = lock_step_bytes(h);
+    h->lock_steps = (uint8_t)MIN(1 + (bytes + step - 1) / step, LOCK_STEPS_MAX);
+}
+
+uint64_t entry_lock_bytes_max(const struct entry_header *h)
+{
+    return h->lock_steps > 0 ? 1 + (h->lock_steps - 1u) * lock_step_bytes(h) : 0;
+}
 
 void entry_start(struct buf *entry)
 {
@@ -23,7 +47,7 @@ void entry_finish(uint8_t *entry, const struct entry_header *h)
     struct encoder e = encoder_of(entry, ENTRY_HEADER_BYTES);
     encode_u8(&e, ENTRY_KIND_COMMANDS);
     encode_u8(&e, ENTRY_VERSION);
-    encode_u8(&e, h->rewinds ? FLAG_REWINDS : 0);
+    encode_u8(&e, (uint8_t)((h->rewinds ? FLAG_REWINDS : 0) | (unsigned)h->lock_steps << 1));
     encode_u8(&e, h->budget_mib);
     encode_u32(&e, h->count);
     encode_u64(&e, h->stamp_ms);
@@ -151,10 +175,11 @@ enum status entry_read(struct bytes entry, struct entry_reader *out_reader)
     struct decoder d = decoder_of(entry);
     bool is_known = decode_u8(&d) == ENTRY_KIND_COMMANDS && decode_u8(&d) == ENTRY_VERSION;
     uint8_t flags = decode_u8(&d);
-    if (!is_known || (flags & ~FLAG_REWINDS) != 0) {
+    if (!is_known || (flags & ~FLAGS_KNOWN) != 0) {
         return STATUS_UNSUPPORTED;
     }
-    out_reader->header.rewinds = flags == FLAG_REWINDS;
+    out_reader->header.rewinds = (flags & FLAG_REWINDS) != 0;
+    out_reader->header.lock_steps = flags >> 1;
     out_reader->header.budget_mib = decode_u8(&d);
     out_reader->header.count = decode_u32(&d);
     out_reader->header.stamp_ms = decode_u64(&d);

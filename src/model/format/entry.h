@@ -29,7 +29,14 @@ struct entry_header {
     uint64_t seed;
     bool rewinds;       /* The stamp replaces a group time that is ahead of it (LEVEL_CLOCKS). */
     uint8_t budget_mib; /* of each command, or 0 (LEVEL_BUDGETS) */
+    uint8_t lock_steps; /* the memory of the group's locks, or 0 for any (LEVEL_LOCK_MEMORY) */
 };
+
+/* Sets lock_steps to at least so many bytes, or to the most that it can say. Set the budget first.
+ */
+void entry_limit_locks(struct entry_header *h, uint64_t bytes);
+/* Returns how much memory the group's locks may grow to in this entry, or 0 for no limit. */
+uint64_t entry_lock_bytes_max(const struct entry_header *h);
 
 /* Identifies a request for all time (DUP-1). The group is implied by the log that holds it. */
 struct request_id {

@@ -68,6 +68,7 @@ enum zk_verdict {
     ZK_VERDICT_AHEAD = 4,     /* The client has seen a zxid that this tree has not reached. */
     ZK_VERDICT_BUSY = 5,      /* No session can begin now. */
     ZK_VERDICT_TOO_LARGE = 6, /* The reply to a logged read could not be remembered. */
+    ZK_VERDICT_NO_MEMORY = 7, /* The entry leaves no memory for a session (LEVEL_LOCK_MEMORY). */
     ZK_VERDICT_END
 };
 

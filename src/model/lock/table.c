@@ -2,12 +2,15 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/endian.h"
+#include "base/env/shares.h"
 #include "base/mem.h"
 #include "base/protocol/resp_writer.h"
 #include "model/data/row.h"
 #include "model/lock/table_internal.h"
 
 #define STUBS_BYTES_KEPT (4u * KIB)
+/* A lease takes about this much with its lock and the maps. It is part of LEVEL_LOCK_MEMORY. */
+#define LEASE_BYTES 512u
 
 struct lock_table *lock_table_create(const struct lock_table_options *options)
 {
@@ -61,6 +64,27 @@ uint64_t lock_table_rows(const struct lock_table *t)
     return t->leases.count;
 }
 
+/* A name is in its struct, and in the key of a map. */
+static uint64_t memory_of(uint64_t count, uint64_t bytes)
+{
+    return count * LEASE_BYTES + 2 * bytes;
+}
+
+uint64_t lock_table_memory(const struct lock_table *t)
+{
+    return memory_of(t->leases.count, t->bytes);
+}
+
+/* A table may be above the limit, and its holders must still be able to ask again. */
+bool lock_table_has_memory(const struct lock_table *t,
+                           uint64_t count,
+                           uint64_t bytes,
+                           uint64_t memory_max)
+{
+    uint64_t more = memory_of(count, bytes);
+    return memory_max == 0 || more == 0 || lock_table_memory(t) + more <= memory_max;
+}
+
 struct bytes table_key(struct lock_table *t, struct bytes name)
 {
     buf_clear(&t->key, SIZE_MAX);
@@ -89,6 +113,12 @@ struct lock_stub request_stub(const struct lock_request *r)
 
 bool table_has_room(const struct lock_table *t, uint64_t count, uint64_t bytes, struct buf *reply)
 {
+    if (!lock_table_has_memory(t, count, bytes, t->memory_max)) {
+        resp_write_error(
+            reply,
+            "ERR there is no room for more holders, waiters and sessions " MEMORY_HINT);
+        return false;
+    }
     if (t->leases.count + count <= LIMIT_GROUP_LEASES &&
         t->bytes + bytes <= LIMIT_GROUP_LOCK_BYTES) {
         return true;
@@ -241,6 +271,7 @@ void lock_table_apply(struct lock_table *t,
     };
     ensure(verbs[r->verb] != NULL);
     t->clock_us = call->clock_us;
+    t->memory_max = call->memory_max;
     verbs[r->verb](t, r, call);
     table_check(t);
 }

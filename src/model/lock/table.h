@@ -25,10 +25,11 @@ struct lock_table_options {
 
 /* This says when and for whom a request runs. */
 struct lock_call {
-    uint64_t time_ms;  /* group time */
-    uint64_t clock_us; /* the leader's clock for leases; never 0 there */
-    uint64_t term;     /* of the entry */
-    uint32_t node;     /* the gateway */
+    uint64_t time_ms;    /* group time */
+    uint64_t clock_us;   /* the leader's clock for leases; never 0 there */
+    uint64_t term;       /* of the entry */
+    uint64_t memory_max; /* The entry lets lock_table_memory grow to this. 0 sets no limit. */
+    uint32_t node;       /* the gateway */
     uint32_t start_number;
     uint32_t slot_end; /* The group's slots end before this one. */
     bool is_behind;    /* The table may lack entries that concern ZooKeeper's sessions. */
@@ -50,6 +51,13 @@ MUST_CHECK enum status lock_table_load(struct lock_table *t, uint64_t number, st
 bool lock_table_copy_next(struct lock_table *t, const struct lock_table *from);
 /* Returns the number of leases, each of which has a row. */
 uint64_t lock_table_rows(const struct lock_table *t);
+/* Estimates the table's memory from its contents alone, so that all replicas agree (MEM-8). */
+uint64_t lock_table_memory(const struct lock_table *t);
+/* Returns whether so many more leases and bytes keep within lock_call.memory_max. */
+bool lock_table_has_memory(const struct lock_table *t,
+                           uint64_t count,
+                           uint64_t bytes,
+                           uint64_t memory_max);
 
 struct lock_counts {
     uint64_t holders;

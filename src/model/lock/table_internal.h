@@ -98,11 +98,12 @@ struct lock_table {
     uint64_t claims[LEASE_SESSION]; /* by kind; the sums of the counts of all locks */
     uint64_t zk_sessions;
     uint64_t serial_last;
-    uint64_t term;     /* 0 unless this replica leads */
-    uint64_t clock_us; /* of the running call */
-    struct buf key;    /* scratch */
-    struct buf row;    /* scratch */
-    struct buf stubs;  /* scratch for an answer; empty between requests */
+    uint64_t term;       /* 0 unless this replica leads */
+    uint64_t clock_us;   /* of the running call */
+    uint64_t memory_max; /* likewise */
+    struct buf key;      /* scratch */
+    struct buf row;      /* scratch */
+    struct buf stubs;    /* scratch for an answer; empty between requests */
 };
 
 static inline struct claim *claim_of(const struct list *link)

@@ -471,6 +471,7 @@ enum status shard_apply(void *owner, uint64_t index, struct bytes entry)
     s->progress.index = index;
     s->progress.stamp_ms = reader.header.stamp_ms;
     s->progress.budget = (uint64_t)reader.header.budget_mib * MIB;
+    s->progress.lock_bytes_max = entry_lock_bytes_max(&reader.header);
     shard_take_stamp(s, &reader.header);
     shard_count_from_stamp(s);
     struct proposal *p = shard_find_proposal(s, index);

@@ -18,8 +18,9 @@ struct progress {
     uint64_t index;
     uint64_t seed;
     uint64_t term;
-    uint64_t stamp_ms; /* the leader's clock */
-    uint64_t budget;   /* bytes for each command, or 0 (MEM-5) */
+    uint64_t stamp_ms;       /* the leader's clock */
+    uint64_t budget;         /* bytes for each command, or 0 (MEM-5) */
+    uint64_t lock_bytes_max; /* for the group's lock table, or 0 (MEM-8) */
     /* These describe the running command. */
     struct request_id request;
     uint32_t load; /* the commands of clients that it stands for */

@@ -256,6 +256,7 @@ void shard_leases_resign(struct shard *s)
 
 void shard_leases_init(struct shard *s)
 {
+    s->lock_bytes_allowed = UINT32_MAX;
     list_init(&s->leases->endings);
 }
 

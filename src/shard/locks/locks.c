@@ -109,6 +109,16 @@ uint64_t shard_lease_count(const struct shard *s)
     return lock_table_rows(s->state.locks);
 }
 
+uint64_t shard_lock_memory(const struct shard *s)
+{
+    return lock_table_memory(shard_newest_locks(s));
+}
+
+void shard_allow_locks(struct shard *s, uint64_t bytes)
+{
+    s->lock_bytes_allowed = bytes;
+}
+
 /* ---- requests -------------------------------------------------------------------------------- */
 
 enum status shard_locks_validate(const struct command *command, struct bytes argument)
@@ -177,6 +187,7 @@ enum status shard_locks_apply(struct shard *s, const struct command_call *call)
     struct lock_call lock_call = call_of(s, &lane.at->request, call->resp, call->reply);
     lock_call.time_ms = lane.time_ms;
     lock_call.term = lane.at->term;
+    lock_call.memory_max = lane.at->lock_bytes_max;
     lock_table_apply(lane.locks, &request, &lock_call);
     return STATUS_OK;
 }

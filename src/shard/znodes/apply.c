@@ -9,6 +9,7 @@
  * An order may run ahead of apply, so it takes leases, counter and time from its lane (AHEAD-1).
  */
 #include "base/endian.h"
+#include "base/env/shares.h"
 #include "model/keyspace/set.h"
 #include "model/lock/zk_sessions.h"
 #include "model/znode/znode.h"
@@ -163,6 +164,9 @@ static bool open_session(struct run *r)
     if (count_orphans(r) > 0 || s->state.load.locks_from_ms != 0 || r->call.summary.import != 0 ||
         !zk_lease_has_room(r->lane.locks)) {
         return refuse(r, ZK_VERDICT_BUSY);
+    }
+    if (!lock_table_has_memory(r->lane.locks, 1, 0, r->lane.at->lock_bytes_max)) {
+        return refuse(r, ZK_VERDICT_NO_MEMORY);
     }
     if (is_client_ahead(r)) {
         return refuse(r, ZK_VERDICT_AHEAD);

@@ -1,5 +1,6 @@
 /* Tests that locks and znodes are served while a backlog waits to be applied (AHEAD-1 to AHEAD-8).
  */
+#include "base/env/shares.h"
 #include "shard/runahead/parts.h"
 #include "znodes_world.h"
 
@@ -109,6 +110,26 @@ TEST(a_session_begins_writes_and_ends_behind_a_backlog)
     CHECK(told > 0 && feed.records.size == told);
     end();
     changes_deinit(&feed);
+}
+
+/* Apply ensures that it repeats the replies, although the limit is another one by then (MEM-8). */
+TEST(both_lanes_take_the_memory_of_locks_from_the_entry)
+{
+    struct ask a;
+    uint64_t token = begin_with_holder();
+    stall();
+    here->shard->env->memory.least_bytes = MEMORY_BYTES_MIN;
+    shard_allow_locks(here->shard, 0);
+    check_reply(soon(&a, "b", wish("me", 0)),
+                "-ERR there is no room for more holders, waiters and sessions " MEMORY_HINT "\r\n");
+    CHECK_EQ(stub_of(soon(&a, "a", wish("me", 0))).token, token);
+    CHECK_EQ(run_order(hello(0)).verdict, ZK_VERDICT_NO_MEMORY);
+    shard_allow_locks(here->shard, MIB);
+    CHECK(stub_of(soon(&a, "c", wish("me", 0))).token > token);
+    here->shard->env->memory.least_bytes = 0;
+    catch_up();
+    CHECK(!is_held(here, "b") && is_held(here, "c"));
+    end();
 }
 
 TEST(a_fence_in_the_backlog_sees_the_holder_of_its_place)

@@ -1,6 +1,7 @@
 /* This file sends requests to the tree's group, and keeps their replies in order (ZK-11). */
 #include "base/assert.h"
 #include "base/endian.h"
+#include "base/env/shares.h"
 #include "base/mem.h"
 #include "command/znodes.h"
 #include "gateway/session/foreign.h"
@@ -88,6 +89,7 @@ static enum failure_cause cause_of(enum zk_verdict verdict)
         return FAILURE_ROUTINE;
     case ZK_VERDICT_AHEAD:
     case ZK_VERDICT_BUSY:
+    case ZK_VERDICT_NO_MEMORY:
         return FAILURE_ZOOKEEPER;
     case ZK_VERDICT_DONE:
     case ZK_VERDICT_HOLE:
@@ -110,6 +112,7 @@ static void cut(const struct zk_request *r, enum zk_verdict verdict)
         [ZK_VERDICT_AHEAD] = "it has seen a later zxid, perhaps of another cluster",
         [ZK_VERDICT_BUSY] = "no session can begin now",
         [ZK_VERDICT_TOO_LARGE] = "a read cannot be sent again",
+        [ZK_VERDICT_NO_MEMORY] = ("there is no room for more sessions " MEMORY_HINT),
         [ZK_VERDICT_END] = "a reply is lost",
     };
     struct zk_client *z = r->client;

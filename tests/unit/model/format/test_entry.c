@@ -3,6 +3,7 @@
 #include "base/endian.h"
 #include "base/mem.h"
 #include "base/prng.h"
+#include "base/units.h"
 #include "harness.h"
 #include "model/format/entry.h"
 
@@ -231,7 +232,7 @@ TEST(zeros_are_zeros)
 {
     struct buf entry = sample();
     CHECK_EQ(entry.data[2], 0);
-    entry.data[2] = 2; /* The lowest bit is the flag of a rewind. */
+    entry.data[2] = 128; /* Only the highest bit is unused. */
     CHECK_EQ(read_copy(buf_bytes(&entry)), STATUS_UNSUPPORTED); /* a newer build's */
     buf_deinit(&entry);
 }
@@ -244,6 +245,35 @@ TEST(the_budget_is_the_fourth_byte)
     CHECK_EQ(entry.data[3], 200);
     CHECK_EQ(entry_read(buf_bytes(&entry), &reader), STATUS_OK);
     CHECK_EQ(reader.header.budget_mib, 200);
+    buf_deinit(&entry);
+}
+
+TEST(the_memory_of_locks_is_rounded_up_to_steps_of_the_budget)
+{
+    static const struct {
+        uint8_t budget_mib;
+        uint8_t flags;
+        uint64_t bytes;
+        uint64_t bytes_max;
+    } cases[] = {
+        {32, 3, 0, 1},
+        {32, 5, 1, MIB + 1},
+        {32, 5, MIB, MIB + 1},
+        {32, 127, UINT32_MAX, 62 * MIB + 1},
+        {0, 7, 9 * MIB, 16 * MIB + 1},
+    };
+    struct buf entry = sample();
+    struct entry_reader reader;
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct entry_header h = {2, .rewinds = true, .budget_mib = cases[i].budget_mib};
+        CHECK_EQ(entry_lock_bytes_max(&h), 0);
+        entry_limit_locks(&h, cases[i].bytes);
+        entry_finish(entry.data, &h);
+        CHECK_EQ(entry.data[2], cases[i].flags);
+        CHECK_EQ(entry_read(buf_bytes(&entry), &reader), STATUS_OK);
+        CHECK(reader.header.rewinds);
+        CHECK_EQ(entry_lock_bytes_max(&reader.header), cases[i].bytes_max);
+    }
     buf_deinit(&entry);
 }
 

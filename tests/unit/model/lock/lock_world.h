@@ -24,6 +24,7 @@ struct lock_world {
     uint64_t operations;
     uint64_t clock_us;
     uint64_t term;
+    uint64_t memory_max;
     struct omap rows; /* by number */
     uint64_t row_writes;
     struct buf notices; /* "name event owner;" for each */
@@ -120,6 +121,7 @@ static inline struct bytes run(struct lock_world *w, struct lock_request r)
         .time_ms = w->clock_us / MS_US,
         .clock_us = w->clock_us,
         .term = w->term,
+        .memory_max = w->memory_max,
         .node = 3,
         .start_number = 4,
         .slot_end = SLOT_COUNT,

@@ -88,6 +88,23 @@ TEST(bytes_of_a_group)
     world_free(&w);
 }
 
+TEST(memory_of_an_entry)
+{
+    struct lock_world w;
+    world_start(&w);
+    uint64_t token = take(&w, "a", "me", 0).token;
+    w.memory_max = 2 * lock_table_memory(w.table);
+    CHECK(has_text(run_named(&w, "bc", wish("me", 0)), "-ERR there is no room"));
+    CHECK(take(&w, "b", "me", 0).token != 0);
+    CHECK(has_text(run_named(&w, "a", wish("you", LOCK_MAY_WAIT)), "-ERR there is no room"));
+    CHECK(has_text(of_session(&w, LOCK_OPEN, 0), "-ERR there is no room"));
+    w.memory_max = 1;
+    CHECK_EQ(take(&w, "a", "me", 0).token, token);
+    CHECK_EQ(release(&w, "a", "me", token), 1);
+    CHECK_EQ(w.rows.count, 1);
+    world_free(&w);
+}
+
 /* Returns the processor time in which so many claims queue, are granted in two ways, and end. */
 static clock_t cost_of(uint32_t count)
 {
