@@ -133,6 +133,7 @@ enum level {
     LEVEL_UNRESERVE = 25,      /* A gateway can give up reservations without a vote. */
     LEVEL_EVICTED_KEYS = 25,   /* DIR/node notes the evictions for short disks. */
     LEVEL_LOCK_MEMORY = 25,    /* An entry may limit the memory of its group's named locks. */
+    LEVEL_WIDER_BUDGETS = 25,  /* Budgets hold for znodes, and for sequenced transactions. */
     LEVEL_WHOLE_ELEMENTS = 25, /* A budget admits one stored element of any size. */
     LEVEL_QUIET_STREAMS = 25,  /* WATCH does not see the work of consumer groups. */
     LEVEL_SCRUB = 25,          /* The replicas of a group compare their rows. */

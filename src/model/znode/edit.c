@@ -1,5 +1,6 @@
 #include "model/znode/edit.h"
 
+#include "model/keyspace/budget.h"
 #include "model/keyspace/set.h"
 #include "model/keyspace/zset.h"
 #include "model/znode/acl.h"
@@ -255,6 +256,12 @@ void znode_edit_begin(struct znode_edit *e, struct znode_call *call)
         plant(e);
     }
     e->is_changed = false;
+}
+
+void znode_edit_keep_budget(struct znode_edit *e)
+{
+    uint64_t budget = e->rows.call->budget;
+    e->bytes_max = budget > 0 ? MIN(e->bytes_max, BUDGET_HELD_FACTOR * budget) : e->bytes_max;
 }
 
 bool znode_edit_is_full(const struct znode_edit *e)

@@ -23,6 +23,8 @@ struct znode_edit {
 void znode_edit_begin(struct znode_edit *e, struct znode_call *call);
 /* Writes the changes and reports them. Returns false as the operations of znode.h do. */
 MUST_CHECK bool znode_edit_end(struct znode_edit *e);
+/* Lowers bytes_max to what the call's budget allows. */
+void znode_edit_keep_budget(struct znode_edit *e);
 /* Returns true if more than bytes_max is read, or written. */
 bool znode_edit_is_full(const struct znode_edit *e);
 bool znode_is_built_in(struct bytes path);

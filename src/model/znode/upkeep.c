@@ -61,6 +61,7 @@ static void remove_batch(struct znode_edit *e, struct bytes paths)
 static bool remove_listed(struct znode_edit *e, enum znode_row row, struct bytes name, size_t most)
 {
     struct buf paths = buf_empty(BUF_UNBOUNDED);
+    znode_edit_keep_budget(e);
     bool has_more = list_batch(&e->rows, row, name, &paths);
     for (size_t done = 0; has_more && done < most && !znode_edit_is_full(e); done += BATCH) {
         remove_batch(e, buf_bytes(&paths));

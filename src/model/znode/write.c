@@ -281,6 +281,10 @@ bool znode_write(struct znode_call *call, struct bytes request, struct buf *out_
         w.edit.bytes_max =
             MIN(request.size * (LIMIT_ZNODE_WRITE_BYTES / MIB), LIMIT_ZNODE_LARGE_WRITE_BYTES);
     }
+    /* Neither a step of an import nor a deletion may fail for lack of memory. */
+    if (call->budget > 0 && !call->is_import && znode_access_of(request) != ZNODE_FREES) {
+        znode_edit_keep_budget(&w.edit);
+    }
     enum zk_error error = ZK_OK;
     bool is_good = false;
     if (!znode_request_decode(request, &q)) {

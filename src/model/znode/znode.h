@@ -59,10 +59,12 @@ struct znode_call {
     uint64_t session;       /* The caller has checked that it is alive. */
     struct bytes auth_ids;  /* see znode/acl.h */
     size_t reply_bytes_max; /* If not 0, this replaces LIMIT_ZNODE_REPLY_BYTES for a read. */
+    uint64_t node_bytes; /* A read outside the log follows this limit of memory, unless it is 0. */
     bool may_wait; /* Nothing is applied while this read pauses, so it may fetch rows as it runs. */
 
     /* The rest concerns only operations that write. */
-    unsigned level; /* of the group */
+    unsigned level;  /* of the group */
+    uint64_t budget; /* of the entry, or 0 (MEM-5) */
     uint64_t now_ms;
     uint64_t seed;     /* random, but the same on all replicas */
     uint64_t zxid_min; /* A new zxid is the last one plus 1, but at least this plus the offset. */

@@ -239,6 +239,7 @@ static bool pass_entry(struct runahead *a, struct bytes entry)
         return false;
     }
     a->at.seed = reader.header.seed;
+    a->at.budget = (uint64_t)reader.header.budget_mib * MIB;
     a->at.lock_bytes_max = entry_lock_bytes_max(&reader.header);
     a->at.term = replica_entry_term(a->shard->replica, a->at.index);
     lane_clock_advance(&a->clock, &reader.header, a->at.commands);

@@ -510,10 +510,14 @@ enum status shard_znodes_run(struct shard *s, const struct command_call *call)
         .now_ms = r.lane.time_ms,
         .seed = call->seed,
         .level = s->state.level,
+        .budget = s->state.level >= LEVEL_WIDER_BUDGETS ? r.lane.at->budget : 0,
         .zxid_min = *r.lane.counter + 1,
         .changed = on_changed,
         .ctx = &r,
     };
+    if (r.order.verb == ZK_VERB_READ) {
+        r.call.node_bytes = memory_lesser(s->env->memory.bytes, call->view->execution->node_bytes);
+    }
     buf_init(&r.body, BUF_UNBOUNDED);
     if (!run_verb(&r) || !conclude(&r, call->reply)) {
         status = r.order.verb == ZK_VERB_READ ? STATUS_NOT_CACHED : shard_apply_stopped(s);

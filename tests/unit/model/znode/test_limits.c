@@ -43,6 +43,34 @@ TEST(one_ephemeral_too_many_goes_in_a_second_step)
     fixture_close();
 }
 
+/* The limits are far below those of any real node. */
+TEST(a_small_node_bounds_lists_and_multis_but_neither_one_znode_nor_deletions)
+{
+    fixture_open();
+    for (unsigned i = 0; i < 40; i++) {
+        create("/", ZK_MODE_EPHEMERAL_SEQUENTIAL);
+        CHECK_EQ(set_size(numbered("/", i), 64 * KIB), ZK_OK);
+    }
+    f.call.node_bytes = 2 * KIB;
+    f.call.budget = 128 * KIB;
+    CHECK_EQ(look(ZK_GET_CHILDREN, "/"), ZK_MARSHALLING_ERROR);
+    CHECK_EQ(look(ZK_GET_DATA, numbered("/", 0)), ZK_OK);
+    for (unsigned only_deletes = 0; only_deletes < 2; only_deletes++) {
+        begin_multi(ZK_MULTI);
+        for (unsigned i = 0; i < 20; i++) {
+            erase(numbered("/", i));
+        }
+        if (only_deletes == 0) {
+            create("/new", ZK_MODE_PLAIN);
+        }
+        end_multi();
+        CHECK_EQ(f.call.summary.ephemerals, only_deletes == 0 ? 40 : 20);
+    }
+    operate(znode_end_session);
+    CHECK(f.call.is_unfinished && f.call.summary.ephemerals < 20);
+    fixture_close();
+}
+
 TEST(large_data_bounds_replies_multis_and_the_end_of_a_session)
 {
     const unsigned fitting = LIMIT_ZNODE_WRITE_BYTES / MIB;
