@@ -1,4 +1,6 @@
 /* This file runs the commands in a transaction's body, and the reads that coordinators ask for. */
+#include <inttypes.h>
+
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/env/shares.h"
@@ -52,6 +54,27 @@ static void take_reply(struct exec *e, size_t before, bool is_error)
     }
 }
 
+/* The keys may have grown since the trial run. Leaving a read out changes no data (SEQ-4). */
+static enum command_result read_within_budget(const struct exec *e, struct command_call *call)
+{
+    struct execution *x = e->view->execution;
+    size_t before = e->replies.size;
+    uint64_t largest = x->budget.largest; /* The replies may have such an element already. */
+    budget_begin(x, e->read_budget, 0);
+    x->budget.largest = largest;
+    enum command_result result = command_run_named(call);
+    if (!budget_end(x) || result != COMMAND_NOT_CACHED) {
+        return result;
+    }
+    x->budget.is_exceeded = false;
+    call->reply->size = before;
+    resp_write_errorf(call->reply,
+                      "ERR this read was left out, because the replies of its transaction or "
+                      "pipeline have grown beyond %" PRIu64 " bytes " MEMORY_HINT,
+                      e->read_budget);
+    return COMMAND_ERROR;
+}
+
 static enum command_result run_one(struct shard *s, struct exec *e, const struct shard_command *c)
 {
     struct command_call call = shard_call(s, c, e->view, &e->replies);
@@ -69,7 +92,8 @@ static enum command_result run_one(struct shard *s, struct exec *e, const struct
         return COMMAND_DONE;
     }
     view_select(e->view, c->head.database);
-    return command_run_named(&call);
+    bool has_budget = e->read_budget > 0 && (c->command->flags & COMMAND_READ) != 0;
+    return has_budget ? read_within_budget(e, &call) : command_run_named(&call);
 }
 
 static bool fits_budget(const struct exec *e)

@@ -192,6 +192,7 @@ struct exec {
     struct write_set *write_set; /* If this is set, what the view writes into it is limited. */
     struct recency *recency;     /* set only for a read (EVICT-15) */
     uint64_t budget;             /* 0 unless the whole run can still be refused (MEM-5) */
+    uint64_t read_budget;        /* If it cannot, each command that only reads still can. */
     /* exec_run sets these results. */
     struct command_walked walked;
     struct buf replies;

@@ -64,6 +64,8 @@ MUST_CHECK enum status shard_txn_run(struct shard *s,
 /* ---- sequenced.c ----------------------------------------------------------------------------- */
 /* Returns the argument of its PREPARE while a sequenced transaction is prepared, else no bytes. */
 struct bytes sequenced_work(const struct shard *s, const struct txn_id *id);
+/* Returns the budget of the entry if it holds for sequenced transactions, or else 0 (SEQ-4). */
+uint64_t sequenced_budget(const struct shard *s);
 bool sequenced_has_known_size(struct shard *s, const struct txn_work *work);
 /* These apply SEQUENCE and EXECUTE. */
 void sequenced_place(struct shard *s, const struct txn_order *order);

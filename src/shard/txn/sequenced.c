@@ -57,6 +57,11 @@ struct txn_record sequenced_record_of(const struct shard *s, struct bytes argume
     return is_there ? record : (struct txn_record){0};
 }
 
+uint64_t sequenced_budget(const struct shard *s)
+{
+    return s->state.level >= LEVEL_WIDER_BUDGETS ? s->progress.budget : 0;
+}
+
 bool sequenced_has_known_size(struct shard *s, const struct txn_work *work)
 {
     for (struct body b = body_of(work); body_next(s, &b);) {
@@ -99,6 +104,7 @@ static enum status run(struct shard *s, struct exec *e, struct txn_work work)
 {
     bool is_heavy = false;
     work.flags &= ~(unsigned)TXN_IS_COMBINED; /* No limit may end it now (SEQ-4). */
+    e->read_budget = sequenced_budget(s);
     shard_view_begin(s, &s->apply.view, 0);
     s->apply.view.has_lock = NULL; /* All other holders of its keys run later. */
     enum status status = shard_txn_settle_keys(s, &work, &is_heavy)

@@ -326,6 +326,11 @@ static enum status give_yes(struct shard *s, struct vote *v, const struct exec *
     uint64_t prepared = participant_prepared_bytes(s->state.participant);
     bool is_large = (v->work->flags & TXN_IS_LARGE) != 0;
     uint64_t prepared_max = is_large ? SHARD_TXN_PIECES_BYTES : SHARD_TXN_PREPARED_BYTES;
+    /* They may all grow one key. The first always passes, so other kinds cannot keep them out. */
+    if (v->kept_work.size > 0 && sequenced_budget(s) > 0 &&
+        participant_sequenced_count(s->state.participant) > 0) {
+        prepared_max = MIN(prepared_max, sequenced_budget(s));
+    }
     if (e->is_too_large || size > SHARD_TXN_RECORD_BYTES) {
         v->is_too_large = true;
         return STATUS_OK;

@@ -1,4 +1,5 @@
 /* Tests for sequenced transactions at a participant and at the sequencer (SEQ-1 to SEQ-7). */
+#include "base/env/shares.h"
 #include "sequenced_world.h"
 
 TEST(they_share_keys_and_run_in_their_order_in_one_entry)
@@ -20,6 +21,80 @@ TEST(they_share_keys_and_run_in_their_order_in_one_entry)
     CHECK_EQ(w.replica.index_last, index + 1);
     check_execute(2, 0, ":1\r\n"); /* Its coordinator gets the replies after a recovery. */
     check_command(&w, "GET k", "$2\r\nba\r\n");
+    world_stop(&w);
+}
+
+/* The budget is 10 MiB. */
+static void start_small(unsigned level)
+{
+    start_as(&w, GROUP, NULL);
+    shard_raise_level(w.shard, level);
+    world_settle(&w);
+    w.shard->env->memory.least_bytes = MEMORY_BYTES_MIN;
+}
+
+static void await_long(const struct ask *a)
+{
+    for (unsigned turns = 0; !a->is_done; turns++) {
+        CHECK(turns < 10000);
+        fake_env_advance(&w.env, SHARD_RESUME_MS);
+        world_turn(&w);
+        world_apply_all(&w);
+    }
+}
+
+/* Returns the size of the replies of a transaction whose key has grown after its vote. */
+static size_t replies_after_growth(unsigned level)
+{
+    struct ask a;
+    start_small(level);
+    check_vote(1, "GET k;GET k;GET k;INCR n", YES);
+    check_vote(2, "SETRANGE k 5999999 x", YES);
+    check_execute(2, 0, ":6000000\r\n");
+    ask_execute(&a, 1, 2);
+    await_long(&a);
+    struct txn_answer answer = answer_of(&a);
+    size_t size = answer.replies.size;
+    CHECK(answer.state == COMMITTED && answer.reply_count == 4);
+    CHECK(bytes_equal_text(bytes_from(answer.replies, size - 4), ":1\r\n"));
+    buf_deinit(&a.reply);
+    check_command(&w, "GET n", "$1\r\n1\r\n");
+    world_stop(&w);
+    return size;
+}
+
+TEST(reads_beyond_the_budget_are_left_out_and_the_writes_run)
+{
+    CHECK_EQ(replies_after_growth(LEVEL_WIDER_BUDGETS) / 6000000, 1);
+    CHECK_EQ(replies_after_growth(LEVEL_BUDGETS) / 6000000, 3);
+}
+
+static void check_large_vote(uint64_t sequence, enum txn_state state)
+{
+    struct ask a;
+    struct work k;
+    work_init(&k);
+    memcpy(k.participants, participants, sizeof participants);
+    k.work.flags = TXN_IS_SEQUENCED;
+    char text[200] = "SET k ";
+    memset(text + 6, 'v', sizeof text - 7);
+    while (k.body.size < 4 * MIB) {
+        work_add(&k, 0, text);
+    }
+    ask_work(&w, &a, COMMAND_ID_TXNPREPARE, &k, sequence);
+    work_deinit(&k);
+    await_long(&a);
+    check_answer(&a, state, "");
+}
+
+TEST(the_commands_that_wait_for_their_place_fit_into_the_budget)
+{
+    start_small(LEVEL_WIDER_BUDGETS);
+    check_large_vote(1, YES);
+    check_large_vote(2, YES);
+    check_large_vote(3, TXN_STATE_NO_CONFLICT);
+    check_order(&w, COMMAND_ID_TXNABORT, 1, 0, TXN_STATE_ABORTED);
+    check_large_vote(4, YES);
     world_stop(&w);
 }
 
