@@ -14,6 +14,8 @@
 
 /* No event says that a transaction has left a key as it was, so the key is looked at this often. */
 #define UNSETTLED_MS 2u
+/* Polling is costly, so a leader has room for the full shares of several gateways (MEM-7). */
+#define LEADER_SHARES 4u
 
 struct wait_queue {
     struct list service_link;
@@ -289,14 +291,13 @@ void queues_leave(struct waits *w, uint32_t node, uint64_t id)
     registration_destroy(w, r);
 }
 
-/* Each gateway keeps to one share, but all of them together may exceed it here (MEM-7). */
 static bool has_memory(const struct waits *w)
 {
     uint64_t bytes = w->registrations.count * WAIT_REGISTRATION_BYTES +
                      w->queues.count * WAIT_QUEUE_BYTES + 2 * w->queues.bytes;
     return capacity_has_memory(w->options.capacity,
                                memory_share(w->options.env, SHARE_WAITS),
-                               bytes);
+                               bytes / LEADER_SHARES);
 }
 
 void queues_register(struct waits *w, uint32_t node, const struct wait_record *record)

@@ -176,22 +176,12 @@ static void put_missed_events(struct reader *r, const struct znode_request *q)
     }
 }
 
-/*
- * The parts of a multiRead can be read one by one. A list cannot, so it may take all of the
- * clients' buffers. One znode is always readable (MEM-6).
- */
-static uint64_t memory_allows(uint64_t node_bytes, int32_t opcode)
-{
-    if (node_bytes == 0 || opcode == ZK_GET_DATA) {
-        return MEMORY_UNBOUNDED;
-    }
-    return opcode == ZK_MULTI_READ ? memory_reply_bytes_max(node_bytes)
-                                   : node_bytes / SHARE_BUFFERS;
-}
-
 static enum zk_error run(struct reader *r, const struct znode_request *q)
 {
-    r->bytes_max = MIN(r->bytes_max, memory_allows(r->rows.call->node_bytes, q->opcode));
+    /* Only its parts can also be read one by one. What was stored must stay readable (MEM-6). */
+    if (q->opcode == ZK_MULTI_READ) {
+        r->bytes_max = MIN(r->bytes_max, memory_reply_bytes_max(r->rows.call->node_bytes));
+    }
     switch (q->opcode) {
     case ZK_EXISTS:
         return exists(r, znode_path_or_root(q->path));

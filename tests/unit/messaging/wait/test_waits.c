@@ -533,7 +533,8 @@ TEST(a_small_leader_lets_the_waiters_beyond_its_share_poll)
     uint8_t *text = mem_alloc_zero(size + 2 * COUNT_OF(names));
     text[size - 1] = 1;
     for (uint32_t node = 1; node <= NODES; node++) {
-        w->members[node].env.base.memory.bytes = MEMORY_BYTES_MIN;
+        /* Two full gateways stand for the many that it takes to fill a leader of their size. */
+        w->members[node].env.base.memory.bytes = MEMORY_BYTES_MIN / 4;
         w->members[node].env.base.memory.least_bytes = MEMORY_BYTES_MIN;
     }
     for (unsigned client = 0; client < 2; client++) {

@@ -44,17 +44,14 @@ TEST(one_ephemeral_too_many_goes_in_a_second_step)
 }
 
 /* The limits are far below those of any real node. */
-TEST(a_small_node_bounds_lists_and_multis_but_neither_one_znode_nor_deletions)
+TEST(a_small_node_bounds_multis_but_not_deletions)
 {
     fixture_open();
     for (unsigned i = 0; i < 40; i++) {
         create("/", ZK_MODE_EPHEMERAL_SEQUENTIAL);
         CHECK_EQ(set_size(numbered("/", i), 64 * KIB), ZK_OK);
     }
-    f.call.node_bytes = 2 * KIB;
     f.call.budget = 128 * KIB;
-    CHECK_EQ(look(ZK_GET_CHILDREN, "/"), ZK_MARSHALLING_ERROR);
-    CHECK_EQ(look(ZK_GET_DATA, numbered("/", 0)), ZK_OK);
     for (unsigned only_deletes = 0; only_deletes < 2; only_deletes++) {
         begin_multi(ZK_MULTI);
         for (unsigned i = 0; i < 20; i++) {
