@@ -286,7 +286,7 @@ static uint32_t count_places(const struct run *run)
 {
     const struct router_request *q = run->next;
     struct shard *shard = run->first->route->where->shard;
-    if (shard == NULL || q->pipeline->is_paused ||
+    if (shard == NULL || q->pipeline->is_paused || q->pipeline->has_long_write ||
         router_free_sequences(run->first->route, TRACK_DATA) <=
             run->first->route->chosen + ROUTER_PLACED_MAX) {
         return 0;
@@ -305,6 +305,8 @@ static void take_writes(struct run *run)
 {
     uint32_t places = 0; /* So many reads have been given places, and so many have taken theirs. */
     uint32_t placed = 0;
+    struct router_pipeline *pipeline = run->next->pipeline;
+    pipeline->has_long_write &= pipeline->outstanding > 0;
     do {
         const struct router_subrequest *t = run->next->subrequest;
         if (!t->is_write && placed == places && placed < ROUTER_PLACED_RUN_MAX) {
@@ -314,6 +316,7 @@ static void take_writes(struct run *run)
             return;
         }
         placed += t->is_write ? 0 : 1;
+        pipeline->has_long_write |= t->command.size > CLIENT_SESSION_REPLY_BYTES_MAX;
         take(run);
     } while (joins(run, true));
 }

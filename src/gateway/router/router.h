@@ -94,6 +94,7 @@ struct router_pipeline {
     uint32_t groups_seen; /* The queue was last routed when there were so many groups. */
     uint64_t loose_last;  /* the last router_request.loose_number */
     bool is_paused;       /* no run of reads starts */
+    bool has_long_write;  /* in this round; the reply to a read of its value could not be kept */
     bool is_dropped;      /* nothing starts any more; other rooms may read this field */
     uint16_t pass;        /* The owner may set this; see entry_command.pass. */
     uint32_t writer;      /* The owner may set this; see router_options.wrote. */
