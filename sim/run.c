@@ -386,24 +386,13 @@ static bool is_splitter_idle(const struct run *r)
     return !r->splitter.asker.is_busy;
 }
 
-/*
- * Faults or older builds may have let no split succeed so far. A split also waits for a voter whose
- * link is slower than the clients, so those then stop.
- */
+/* Faults or older builds may have let no split succeed so far. */
 static void split_at_last(struct run *r)
 {
     if (r->plan.splitter.count > 0 && !has_split(r)) {
         r->splitter.options.may_crash = false;
         splitter_start(&r->splitter);
-        bool is_held_up = !run_until_true(r, has_split, REPAIR_PATIENCE_US) &&
-                          excuse_if(EXCUSE_SPLIT_GIVES_UP, watch_has_laggard(&r->watch));
-        if (is_held_up) {
-            workload_drain(&r->workload);
-        }
-        run_expect(r,
-                   has_split,
-                   is_held_up ? REPAIR_PATIENCE_US : 0,
-                   "no group splits after healing");
+        run_expect(r, has_split, REPAIR_PATIENCE_US, "no group splits after healing");
         splitter_stop(&r->splitter);
     }
     run_expect(r, is_splitter_idle, ANSWER_PATIENCE_US, "DOUGONG SPLIT is not answered");

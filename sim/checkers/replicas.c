@@ -8,7 +8,6 @@
 #include "sim/checkers/excuses.h"
 #include "sim/checkers/tally.h"
 
-#define LAGGARD_ENTRIES 200u
 #define LOOK_US (10 * MS_US)
 /* Samples of more groups than this are rarer, or they would take a quarter of a run. */
 #define GROUPS_MANY 20u
@@ -482,27 +481,6 @@ bool watch_can_spare(const struct watch *w, unsigned node)
 bool watch_can_commit(const struct watch *w)
 {
     return watch_can_spare(w, WATCH_NOBODY);
-}
-
-bool watch_has_laggard(const struct watch *w)
-{
-    for (uint32_t g = 1; g < w->group_count; g++) {
-        uint64_t least = UINT64_MAX;
-        uint64_t most = 0;
-        for (unsigned i = 0; i < w->network->machine_count; i++) {
-            const struct node_group *seen = watch_seen(w, g, i);
-            if (seen->is_here && seen->last_index < least) {
-                least = seen->last_index;
-            }
-            if (seen->is_here && seen->last_index > most) {
-                most = seen->last_index;
-            }
-        }
-        if (most > least && most - least > LAGGARD_ENTRIES) {
-            return true;
-        }
-    }
-    return false;
 }
 
 bool watch_is_placed(const struct watch *w)

@@ -69,8 +69,6 @@ bool watch_can_commit(const struct watch *w);
 bool watch_is_whole(const struct watch *w, unsigned node);
 /* Returns whether every group could go on committing if this machine died now. */
 bool watch_can_spare(const struct watch *w, unsigned node);
-/* Returns whether some replica of a data group is far behind another. */
-bool watch_has_laggard(const struct watch *w);
 /* Returns whether all nodes have the newest map, it is true, and their replicas are as it wishes.
  */
 bool watch_is_placed(const struct watch *w);

@@ -211,6 +211,10 @@ struct split_steps {
     uint32_t age_ms;     /* counted in ticks since this node has learned of it */
     uint64_t syncs;      /* The node is ready after so many syncs; 0 until the child has begun. */
     uint32_t rounds;     /* syncs that it has asked for */
+    uint64_t index_due;  /* The parent had committed this at the age due_since_ms; or 0. */
+    uint32_t due_since_ms;
+    uint32_t current_until_ms; /* Up to this age, the parent's replica counts as keeping up. */
+    bool is_overloaded;        /* It has once not kept up, or has had much garbage. */
     bool has_told_birth;
 };
 

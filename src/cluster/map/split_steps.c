@@ -27,6 +27,13 @@
 #define SYNC_ROUNDS 3u
 /* None follows after this part of down_ms, or a slow disk would get each plan called off. */
 #define SYNC_TIME_PART 3u
+/* After this part of its time, a plan waits only for a majority, and for nobody to catch up. */
+#define LATE_TIME_PART 2u
+/* A replica is ready only while it applies entries within this time. A READY lasts about as long.
+ */
+#define APPLY_LAG_MS 1000u
+/* The plan of an overloaded parent waits so many times as long for a lull, if all voters are up. */
+#define OVERLOAD_FACTOR 50u
 
 /* Returns the planned child's replica on this node, or NULL. */
 static const struct replica *child_of(const struct cluster *c, const struct map_group *plan)
@@ -67,7 +74,28 @@ static bool needs_another_sync(const struct cluster *c)
     const struct split_steps *steps = &c->split_steps;
     return c->disk->store->stats.syncs >= steps->syncs && steps->rounds < SYNC_ROUNDS &&
            store_unwritten_rows(c->disk->store) > READY_ROWS &&
-           steps->age_ms < c->options.down_ms / SYNC_TIME_PART;
+           (steps->is_overloaded || steps->age_ms < c->options.down_ms / SYNC_TIME_PART);
+}
+
+/* The child begins only where the parent has applied all earlier entries (SPLIT-25). */
+static bool keeps_up(struct cluster *c, const struct map_group *plan)
+{
+    const struct router_group *parent = &c->groups[plan->parent];
+    struct split_steps *steps = &c->split_steps;
+    if (parent->replica == NULL) {
+        return true;
+    }
+    if (steps->index_due != 0 && replica_applied(parent->replica) >= steps->index_due) {
+        steps->current_until_ms = steps->due_since_ms + APPLY_LAG_MS;
+        steps->index_due = 0;
+    }
+    if (steps->index_due == 0) {
+        steps->index_due = replica_commit_index(parent->replica);
+        steps->due_since_ms = steps->age_ms;
+    }
+    steps->is_overloaded |=
+        steps->age_ms > steps->due_since_ms + APPLY_LAG_MS || shard_has_much_garbage(parent->shard);
+    return steps->age_ms < steps->current_until_ms;
 }
 
 /*
@@ -78,7 +106,12 @@ static void get_ready(struct cluster *c, const struct map_group *plan)
 {
     struct split_steps *steps = &c->split_steps;
     uint32_t *epoch_ready = &c->presences[c->identity.number - 1].epoch_ready;
+    bool is_current = keeps_up(c, plan);
     if (child_of(c, plan) == NULL || c->snapshots == NULL || *epoch_ready == plan->epoch) {
+        return;
+    }
+    if (!is_current && steps->is_overloaded) {
+        steps->rounds = 0; /* An earlier sync is of no use after the backlog. */
         return;
     }
     if (steps->rounds == 0 || needs_another_sync(c)) {
@@ -87,31 +120,55 @@ static void get_ready(struct cluster *c, const struct map_group *plan)
     }
     if (c->disk->store->stats.syncs >= steps->syncs && !store_lacks_space(c->disk->store)) {
         steps->rounds = SYNC_ROUNDS;
-        *epoch_ready = plan->epoch;
-        say(c, MAP_MESSAGE_READY, plan);
+        if (is_current) {
+            *epoch_ready = plan->epoch;
+            say(c, MAP_MESSAGE_READY, plan);
+        }
     }
 }
 
 /* ---- at the leaders -------------------------------------------------------------------------- */
 
+static uint64_t plan_ms(const struct cluster *c)
+{
+    return env_patience_ms(c->env, c->options.down_ms, PLAN_TRIPS);
+}
+
+/*
+ * A voter that is not ready leaves the child without a spare for a while. But under overload one
+ * may never be, and a split is most needed then.
+ */
 static bool are_voters_ready(const struct cluster *c,
                              const struct map_group *plan,
                              const struct engine_config *config)
 {
     const struct replica *r = c->groups[plan->parent].replica;
+    bool is_late = c->split_steps.age_ms > plan_ms(c) / LATE_TIME_PART;
+    unsigned ready = 0;
     for (const struct engine_member *m = config->members; m < config->members + config->count;
          m++) {
         uint32_t node = replica_node(m->id);
-        if (m->is_voter &&
-            (c->presences[node - 1].epoch_ready != plan->epoch || !cluster_reaches(c, node) ||
-             (m->id != replica_id(r) && replica_condition(r, m->id) != MEMBER_CURRENT))) {
+        if (m->is_voter && !cluster_reaches(c, node)) {
             return false;
         }
+        bool is_current = is_late || replica_condition(r, m->id) >= MEMBER_CURRENT;
+        ready += m->is_voter && c->presences[node - 1].epoch_ready == plan->epoch && is_current;
     }
-    return true;
+    unsigned voters = engine_config_voters(config);
+    return c->presences[c->identity.number - 1].epoch_ready == plan->epoch &&
+           (is_late ? ready > voters / 2 : ready == voters);
 }
 
-/* The planner repairs nothing of the parent meanwhile, so a plan lasts only as long as down_ms. */
+/* The planner repairs nothing of the parent meanwhile, so a plan does not last long without need.
+ */
+static bool has_timed_out(const struct cluster *c, const struct map_group *plan)
+{
+    bool awaits_lull =
+        c->split_steps.is_overloaded && cluster_count_voters(c, plan->parent, cluster_reaches) ==
+                                            map_count_voters(&c->map->groups[plan->parent]);
+    return c->split_steps.age_ms > plan_ms(c) * (awaits_lull ? OVERLOAD_FACTOR : 1);
+}
+
 static void lead_parent(struct cluster *c, const struct map_group *plan)
 {
     const struct router_group *parent = &c->groups[plan->parent];
@@ -123,7 +180,7 @@ static void lead_parent(struct cluster *c, const struct map_group *plan)
         return; /* It must repeat the earlier splits first, which this one would void. */
     }
     struct split_order order = {.epoch = plan->epoch, .child = (uint16_t)c->map->group_count};
-    if (c->split_steps.age_ms > env_patience_ms(c->env, c->options.down_ms, PLAN_TRIPS)) {
+    if (has_timed_out(c, plan)) {
         shard_split(parent->shard, &order);
     } else if (replica_settled_config(parent->replica, &config) &&
                node_members_are_placed(&config,
@@ -227,6 +284,11 @@ void cluster_split_tick(struct cluster *c)
     c->split_steps.has_told_birth = false;
     repeat_lost_splits(c);
     c->presences[c->identity.number - 1].epoch_ready = 0;
+    if (c->split_steps.is_overloaded && c->split_steps.age_ms % APPLY_LAG_MS == 0) {
+        for (uint32_t i = 0; i < c->map->node_count; i++) {
+            c->presences[i].epoch_ready = 0;
+        }
+    }
 }
 
 enum status cluster_split_receive(struct cluster *c,

@@ -8,8 +8,10 @@
 #include "program/verbs/show.h"
 
 #define LOOK_MS 50u
-/* A group gets so long to come to rest, and a planned split so long to end. */
+/* The order is repeated for so long. */
 #define PATIENCE_MS 60000u
+/* A planned split gets longer to end than an overloaded group does. */
+#define PLAN_PATIENCE_MS 600000u
 
 struct plan {
     struct order_watch watch;
@@ -75,7 +77,7 @@ enum status order_split(struct asker *a, const struct options_order *o)
     enum status s = give(a, o->word, &p);
     if (s == STATUS_OK && !o->is_detached) {
         p.watch = (struct order_watch){a, LOOK_MS, .judge = judge};
-        p.end_ms = ask_now_ms() + PATIENCE_MS;
+        p.end_ms = ask_now_ms() + PLAN_PATIENCE_MS;
         s = order_watch(&p.watch);
     }
     if (s == STATUS_OK) {

@@ -58,6 +58,11 @@ bool shard_is_splitting(const struct shard *s)
     return s->split.hold != SPLIT_HOLDS_NONE || s->split.proposal > s->proposals.applied;
 }
 
+bool shard_has_much_garbage(const struct shard *s)
+{
+    return shard_page_counts(s).garbage > GARBAGE_PAGES_MAX;
+}
+
 /* ---- proposing ------------------------------------------------------------------------------- */
 
 static uint64_t hold_us(const struct shard *s)
@@ -90,7 +95,7 @@ void shard_split(struct shard *s, const struct split_order *order)
         return;
     }
     a->until_us = now_us + hold_us(s);
-    if (is_divisible(s, order->border) && shard_page_counts(s).garbage <= GARBAGE_PAGES_MAX &&
+    if (is_divisible(s, order->border) && !shard_has_much_garbage(s) &&
         lock_table_rows(s->state.locks) - shard_lock_counts(s).zk_sessions <= LEASES_MAX) {
         /* An earlier SPLIT of this plan has failed because a write before it left a chore. */
         bool has_failed = a->order.epoch == order->epoch && a->proposal > 0;

@@ -18,6 +18,8 @@ struct split_order {
  */
 void shard_split(struct shard *s, const struct split_order *order);
 uint32_t shard_split_epoch(const struct shard *s);
+/* Returns true while so many pages wait for their removal that no attempt begins. */
+bool shard_has_much_garbage(const struct shard *s);
 /* Returns true from the start of an attempt until its SPLIT is applied or lost. */
 bool shard_is_splitting(const struct shard *s);
 /* Returns how many rows the state has besides its head rows. */
