@@ -225,7 +225,8 @@ static enum status await_last_delta(struct replay *r)
             }
             late_ms = now_ms(r) + silence_ms(&r->at);
         }
-        if (now_ms(r) >= end_ms) {
+        /* A standby that was slow to answer may have used the time up, although nothing came. */
+        if (now_ms(r) >= end_ms && now_ms(r) < late_ms) {
             return refuse(r, STATUS_EXISTS, "the source's deltas are still arriving; " PLANNED);
         }
     }
