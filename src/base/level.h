@@ -130,6 +130,7 @@ enum level {
     LEVEL_DELETION_LOG = 25,   /* Groups keep the hashes of the keys that they deleted last. */
     LEVEL_LATE_POPS = 25,      /* A waiter may pop from a key that has expired while it waited. */
     LEVEL_STALE_MEMBERS = 25,  /* A large removal leaves the hash of a sorted set to a sweep. */
+    LEVEL_BACKLOGS = 25,       /* A backup can ask whether groups work through a backlog. */
     LEVEL_UNRESERVE = 25,      /* A gateway can give up reservations without a vote. */
     LEVEL_EVICTED_KEYS = 25,   /* DIR/node notes the evictions for short disks. */
     LEVEL_LOCK_MEMORY = 25,    /* An entry may limit the memory of its group's named locks. */

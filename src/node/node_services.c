@@ -43,6 +43,7 @@ void node_services_create(struct node *node)
         .backups = {all,
                     .cuts = node->cuts,
                     .peers = node->peers,
+                    .groups = node->groups,
                     .cluster_id = bytes_of(c->identity.cluster, IDENTITY_ID_BYTES),
                     .map = &c->map,
                     .event_flags = &node->settings.event_flags,

@@ -86,16 +86,9 @@ class Site(Distant):
         return self.nodes[min(set(row["voting"]) - {row["leader"]}) - 1]
 
     def back_up(self) -> None:
-        """Its commands wait like any others, so it may give up while the backlog lasts."""
         words = self.follower().verb_words("backup", Path(temp_dir(), "backup.dgb"))
-
-        def succeeds() -> bool:
-            done = subprocess.run(words, capture_output=True, timeout=PATIENCE_SECONDS)
-            if done.returncode != 0:
-                print("KNOWN backup_gives_up: a backup has failed beside a backlog")
-            return done.returncode == 0
-
-        wait_until(succeeds, PATIENCE_SECONDS, "the backup succeeds")
+        done = subprocess.run(words, capture_output=True, timeout=PATIENCE_SECONDS)
+        check(done.returncode == 0, f"the backup has failed: {done.stderr!r}")
 
     def move_replica(self) -> None:
         """The node without a replica gets one."""
@@ -104,18 +97,8 @@ class Site(Distant):
         self.wait_voters([node for node in self.nodes if node is not follower], PATIENCE_SECONDS)
 
     def split(self) -> None:
-        """A split is called off when it has waited for 10 s, so this asks for it until it holds."""
         check_served([self.leader().call("DOUGONG", "SPLIT", 1)])
-
-        def has_split() -> bool:
-            time.sleep(1)
-            if 2 in self.leaders():
-                return True
-            if not isinstance(self.leader().call("DOUGONG", "SPLIT", 1), ReplyError):
-                print("KNOWN split_gives_up: a split was called off beside a backlog")
-            return False
-
-        wait_until(has_split, PATIENCE_SECONDS, "the group splits")
+        wait_until(lambda: 2 in self.leaders(), PATIENCE_SECONDS, "the group splits")
 
     def hand_over(self) -> None:
         heir = self.follower()

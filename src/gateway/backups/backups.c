@@ -8,6 +8,7 @@
 #include "base/protocol/error_texts.h"
 #include "command/admin/cluster.h"
 #include "gateway/backups/internal.h"
+#include "model/format/partial_cut.h"
 #include "security/audit/log.h"
 #include "shard/snapshot/cuts.h"
 
@@ -77,6 +78,23 @@ static bool note_taken(void *state, const struct peer_question *q)
     return true;
 }
 
+/* The sum changes while one of the groups that this node leads works through a backlog. */
+static bool answer_about_backlogs(void *state, const struct peer_question *q)
+{
+    const struct gateway_backups *g = state;
+    struct lost_groups lost = lost_groups_of(q->about);
+    uint64_t steps = 0;
+    for (uint32_t i = 0; i <= router_slots(g->routines->router)->group_count; i++) {
+        const struct replica *r = g->groups[i].replica;
+        if (r != NULL && lost_groups_has(&lost, i) && replica_is_leader(r) &&
+            replica_applied(r) < replica_commit_index(r)) {
+            steps += shard_apply_steps(g->groups[i].shard);
+        }
+    }
+    buf_append_u64(q->text, steps);
+    return true;
+}
+
 /* ---- the gateway ----------------------------------------------------------------------------- */
 
 static bool ask_about(struct routine *routine, enum question_kind question, struct cut_name name)
@@ -107,6 +125,19 @@ static void begin(struct routine *routine, struct cut_name name)
     }
 }
 
+static bool sum_backlog_steps(struct routine *routine, struct bytes groups, uint64_t *inout_steps)
+{
+    if (!routine_ask_nodes(routine, QUESTION_BACKLOGS, groups)) {
+        return false;
+    }
+    struct bytes answers = buf_bytes(&routine->out);
+    for (struct resp_value answer; resp_value_read(&answers, &answer) == STATUS_OK;) {
+        *inout_steps += answer.text.size == sizeof(uint64_t) ? get_u64_le(answer.text.data) : 0;
+    }
+    buf_clear(&routine->out, 0);
+    return true;
+}
+
 /*
  * The tool probes twice, and so waits as long as for any command. Nodes that have connected since
  * BEGIN must hear of the backup too, or their groups would vote for the cut and freeze nothing.
@@ -114,15 +145,21 @@ static void begin(struct routine *routine, struct cut_name name)
 static void probe(struct routine *routine, struct cut_name name)
 {
     uint64_t patience_ms = router_request_timeout_ms(routine->all->router) / 2;
-    buf_clear(&routine->answer, 0);
-    if (routine_find_lost_groups(routine, LAST_BACKUP_KEY, patience_ms, &routine->answer)) {
-        resp_write_array(&routine->out, 2);
+    struct buf lost = buf_empty(BUF_UNBOUNDED);
+    uint64_t steps = 0;
+    if (routine_find_lost_groups(routine, LAST_BACKUP_KEY, patience_ms, &lost) &&
+        (lost.size == 0 || sum_backlog_steps(routine, buf_bytes(&lost), &steps))) {
+        resp_write_array(&routine->out, steps > 0 ? 3 : 2);
         resp_write_integer(&routine->out, router_slots(routine->all->router)->group_count);
-        resp_write_bulk(&routine->out, buf_bytes(&routine->answer));
+        resp_write_bulk(&routine->out, buf_bytes(&lost));
+        if (steps > 0) {
+            resp_write_integer(&routine->out, (int64_t)steps);
+        }
         if (backups_of(routine)->announced_backup != name.backup) {
             (void)ask_about(routine, QUESTION_BACKUP_BEGIN, name);
         }
     }
+    buf_deinit(&lost);
 }
 
 bool backups_note_time(struct routine *routine)
@@ -263,6 +300,9 @@ const struct service backups_service = {
     .questions[QUESTION_CHUNK] = {.answer = serve_chunks, .is_deferred = true},
     .questions[QUESTION_SECTION] = {.answer = serve_chunks, .is_deferred = true},
     .questions[QUESTION_SECTION_TAKEN] = {.answer = note_taken, .is_deferred = true},
+    .questions[QUESTION_BACKLOGS] = {.answer = answer_about_backlogs,
+                                     .level = LEVEL_BACKLOGS,
+                                     .gathers = true},
     .init = init,
     .connected = on_connected,
     .answered = downloads_answered,

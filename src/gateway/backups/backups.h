@@ -11,6 +11,7 @@ struct gateway_backups {
     struct routines *routines;
     struct cuts *cuts;   /* NULL if this node never freezes a group */
     struct peers *peers; /* for the windows of its links */
+    const struct router_group *groups;
     struct bytes cluster_id;
     struct map *const *map;           /* this node's newest */
     const uint64_t *event_flags;      /* notify-keyspace-events */

@@ -29,6 +29,7 @@ backup_lib = static_library(
         'retention.c',
         'settings.c',
         'take.c',
+        'take_cut.c',
         'tally.c',
         'timeline.c',
         'timeline_losses.c',

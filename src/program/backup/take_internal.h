@@ -36,6 +36,7 @@ struct take {
     uint64_t later_users_ms;   /* From then on, the users need not be of the cut; or 0. */
     uint64_t script_cursor;
     struct buf lost; /* the groups that have failed the last probe, as the cluster lists them */
+    int64_t backlog_steps;      /* how far those groups had come with their backlogs, or 0 */
     struct cut_request request; /* Its position and selection are valid only in `encoded`. */
     struct buf encoded;
     struct cut_reply reply; /* the last; its key is not kept */
@@ -56,6 +57,8 @@ struct take {
 struct take *take_create(struct client_link *link, const struct backup_take_options *options);
 void take_destroy(struct take *t);
 
+/* Tells all nodes of the backup, once. */
+MUST_CHECK enum status take_begin(struct take *t);
 /* Freezes the groups, and fills in the manifest of a full or an incremental backup. */
 MUST_CHECK enum status take_cut(struct take *t);
 /* Has spent disks take a note before the cut, as they do after it (BACKUP-10). */

@@ -211,7 +211,7 @@ def test_a_pipe_outlives_a_flush_and_its_node() -> None:
     check_eq(node.call("LRANGE", "l", 0, -1), [element], "a record that came in pieces")
 
 
-@long("src/program/verbs/backup.c", "src/program/backup/take.c")
+@long("src/program/verbs/backup.c", "src/program/backup/take")
 def test_a_kill_leaves_nothing_and_a_rolling_restart_starts_it_over() -> None:
     cluster, file = Members(3, more=["--snapshot-rate", "64kb"]).start(), Path(temp_dir(), "backup")
     dataset = Dataset(cluster.nodes[0], 200, 100_000)
@@ -255,7 +255,7 @@ def test_names_that_take_turns_do_not_cut_a_chain() -> None:
             check_says(node.verb("backup", sunday, "--since", file, status=1), "may build on")
 
 
-@long("src/program/backup/take.c")
+@long("src/program/backup/take")
 def test_users_that_change_without_a_pause() -> None:
     with Distant(3, 4) as cluster, ThreadPoolExecutor() as pool:
         first, second, _ = cluster.start().nodes

@@ -116,7 +116,7 @@ def test_backups_and_scripts_hide_nothing() -> None:
     check(loss["dropped"] >= 95, f"{loss}")
 
 
-@long("src/gateway/session/audit.c", "src/program/backup/take.c")
+@long("src/gateway/session/audit.c", "src/program/backup/take")
 def test_a_follower_has_lines_for_full_backups_only() -> None:
     node, folder = Audited(), Path(temp_dir())
     check_eq(node.admin.call("CONFIG", "SET", "history-time", "1h"), "OK", "the history")
