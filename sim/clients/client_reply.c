@@ -389,7 +389,7 @@ static bool may_refuse_large_read(const struct workload *w,
     uint32_t piece_keys = w->network->machines[0]->options.piece_keys;
     bool is_large = piece_keys > 0 && command->key_count > piece_keys;
     return is_large && starts_with(text, "MISCONF ") &&
-           excuse_if(EXCUSE_SPENT_DISK, may_be_spent(w, 0));
+           excuse_if(EXCUSE_NO_SPACE_FOR_LOCKS, may_be_spent(w, 0));
 }
 
 static void take_pipelined(struct workload_client *c,

@@ -51,8 +51,7 @@ void sim_env_check_loop(struct sim_env *e, const char *call)
 /* Returns whether an injected fault explains a halt or a logged error. */
 static bool is_explained(const struct sim_env *e)
 {
-    return e->disk.is_dead || e->disk.has_failed || e->is_start_allowed_to_fail || e->is_rotten ||
-           sim_env_was_surprised_by_full_disk(e);
+    return e->disk.is_dead || e->disk.has_failed || e->is_start_allowed_to_fail || e->is_rotten;
 }
 
 /* Returns whether the text is that of a node which rightly gives up because it was removed. */
@@ -671,7 +670,10 @@ static bool is_for_newer_builds(const struct sim_env *e, const char *text)
     return may_level_rise(e) && strstr(text, "/node: format") != NULL;
 }
 
-static void judge_start(struct sim_env *e, enum status status, const struct error *error)
+static void judge_start(struct sim_env *e,
+                        enum status status,
+                        const struct error *error,
+                        bool had_space)
 {
     bool is_ok = status == STATUS_OK && !e->env.is_halted;
     if (e->disk.is_dead) {
@@ -691,13 +693,11 @@ static void judge_start(struct sim_env *e, enum status status, const struct erro
     } else if (!is_ok && e->is_start_allowed_to_fail) {
         world_trace(e->world, "%s refuses to start: %s", e->name, error->text);
         refuse(e);
-    } else if (excuse_if(EXCUSE_START_ON_FULL_DISK,
-                         status == STATUS_NO_SPACE && e->disk.others_bytes > 0)) {
+    } else if (excuse_if(EXCUSE_START_WITHOUT_SPACE,
+                         status == STATUS_NO_SPACE && e->disk.others_bytes > 0 && !had_space)) {
         sim_env_end(e, SIM_CRASH_KILL); /* any other problem shows at a later start */
     } else if (!is_ok && e->is_rotten) {
         sim_env_call_operator(e, e->env.is_halted ? e->halt_text : error->text);
-    } else if (!is_ok && sim_env_was_surprised_by_full_disk(e)) {
-        sim_env_end(e, SIM_CRASH_POWER_LOSS);
     } else if (!is_ok) {
         world_fail(e->world, "%s did not start: %s", e->name, error->text);
     } else if (!listens(e)) {
@@ -730,7 +730,6 @@ void sim_env_boot(struct sim_env *e)
     ensure(e->node == NULL);
     e->boot++;
     e->boot_count++;
-    e->booted_at_us = e->world->now_us;
     const struct sim_env_options *o = &e->options;
     sim_env_begin(e);
     world_trace(e->world, "%s boot %" PRIu64, e->name, e->boot_count);
@@ -747,11 +746,12 @@ void sim_env_boot(struct sim_env *e)
     }
     create_node(e, &options);
     plan_start_crash(e);
+    bool had_space = sim_env_has_space_for_start(e);
     struct error error = {.text = ""};
     e->place = SIM_PLACE_START;
     enum status status = node_start(e->node, &error);
     e->place = SIM_PLACE_OUTSIDE;
-    judge_start(e, status, &error);
+    judge_start(e, status, &error, had_space);
 }
 
 static void stopped(void *owner)

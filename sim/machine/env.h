@@ -227,7 +227,6 @@ struct sim_env {
     unsigned moves;            /* how often its addresses have changed */
     struct store_engine *rows; /* the running node's store, without the faults */
     char halt_text[SIM_TEXT_BYTES];
-    uint64_t booted_at_us;
     uint64_t filled_at_us;
     uint64_t fill_left_bytes;
     uint64_t fill_tag; /* raised to cancel the scheduled steps of an earlier fill */

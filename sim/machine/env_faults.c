@@ -13,7 +13,6 @@
 #define FILL_STEP_US (150 * MS_US)
 #define FILL_STEPS 8u                   /* steps in which the reserve is taken */
 #define RESUME_US (2 * SECOND_US)       /* time for a node to notice that it has space again */
-#define DISK_HEADROOM_BYTES 16384u      /* disk space that a node needs beyond one log segment */
 #define JOIN_POLL_US (100 * MS_US)      /* between looks at whether a guest has joined */
 #define OPERATOR_US_MAX (2 * SECOND_US) /* the operator's reaction time */
 #define REBUILD_CRASH_PER_MILLE 300
@@ -168,14 +167,18 @@ bool sim_env_is_spent(const struct sim_env *e)
            (node_is_spent(e->node) || (e->is_older && node_is_out_of_space(e->node)));
 }
 
-bool sim_env_was_surprised_by_full_disk(const struct sim_env *e)
+/* A volume may have grown since the file was made, which is then too short. */
+bool sim_env_has_space_for_start(const struct sim_env *e)
 {
-    bool was_hindered = e->number == 0 || e->booted_at_us >= e->filled_at_us ||
-                        e->paused_until_us > e->filled_at_us ||
-                        e->slow_jobs_until_us > e->filled_at_us;
-    uint64_t least_bytes = e->options.log_segment_bytes + DISK_HEADROOM_BYTES;
-    bool is_full = e->disk.others_bytes > 0 && sim_disk_free(&e->disk) < least_bytes;
-    return excuse_if(EXCUSE_START_ON_FULL_DISK, is_full && was_hindered);
+    const struct sim_names *names = &e->disk.names.now;
+    uint64_t total = e->disk.capacity_bytes;
+    for (size_t i = 0; i < names->count; i++) {
+        if (names->items[i].inode != NULL && strstr(names->items[i].path, "/reserve.start")) {
+            uint64_t reserve = disk_reserve(e->options.disk_reserve, total);
+            return names->items[i].inode->now.size >= 2 * disk_start_bytes(reserve, total);
+        }
+    }
+    return false;
 }
 
 bool sim_env_is_over_budget(const struct sim_env *e)

@@ -36,8 +36,8 @@ void sim_env_check_loop(struct sim_env *e, const char *call);
 void sim_env_misuse(struct sim_env *e, const char *what);
 /* Returns when a paused machine checks again. It polls, because healing may end the pause early. */
 uint64_t sim_env_pause_left_us(const struct sim_env *e);
-/* Returns whether the disk filled up before the node could notice. It may then halt and restart. */
-bool sim_env_was_surprised_by_full_disk(const struct sim_env *e);
+/* Returns whether the disk has the whole file that keeps the space for a start. */
+bool sim_env_has_space_for_start(const struct sim_env *e);
 /* Fails the run with this static text unless the node's process ends soon. */
 void sim_env_expect_end(struct sim_env *e, const char *else_failure);
 void sim_env_work_submit(struct env *env, struct env_work *work);

@@ -193,7 +193,7 @@ void shard_submit(struct shard *s, struct shard_request *r)
         return;
     }
     if (!shard_has_space_for(s, r)) {
-        r->done(r, shard_no_space_verdict(s));
+        r->done(r, shard_no_space_verdict(s, r));
         return;
     }
     r->write.id = c.head.request;

@@ -45,6 +45,10 @@ struct shard {
     struct progress progress;
     struct rewind rewind;
     struct level_raise raise;
+    struct {
+        uint64_t since_us; /* Each write has found the disks spent from then on. */
+        uint64_t until_us; /* That is forgotten at this time. */
+    } spent;
     uint64_t scrub_proposal; /* the last SCRUB */
     struct split_attempt split;
     struct told_floor told_floor;
@@ -110,7 +114,7 @@ bool shard_is_out_of_space(const struct shard *s);
 /* Returns true if the disks have space for this write, which must already be validated. */
 bool shard_has_space_for(struct shard *s, const struct shard_request *r);
 /* Returns the verdict for a write that the disks have no space for. */
-enum shard_verdict shard_no_space_verdict(const struct shard *s);
+enum shard_verdict shard_no_space_verdict(struct shard *s, const struct shard_request *r);
 
 /* ---- parts.c --------------------------------------------------------------------------------- */
 /* Has all parts give up what they were doing for a leader. */

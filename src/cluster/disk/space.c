@@ -14,6 +14,9 @@
 #define SYNC_BYTES (2u * MIB)
 #define FILE_NAME "reserve"
 #define LAST_FILE_NAME "reserve.last"
+#define START_FILE_NAME "reserve.start"
+/* That file has room for a start, and as much again for the elections that follow. */
+#define START_FILE_STARTS 2u
 /* A check starts early once 1/WRITTEN_PART of the reserve was written since the last one. */
 #define WRITTEN_PART 8u
 /* A full disk is checked sooner, so that the spent threshold is noticed in time. */
@@ -185,7 +188,12 @@ static enum status find_files(struct disk_watch *w)
 {
     w->look.file = file_of(FILE_NAME, w->look.reserve / 2, DISK_RESERVE_FILE_BYTES_MAX);
     w->last = file_of(LAST_FILE_NAME, w->look.reserve / DISK_SPENT_PART, DISK_LAST_FILE_BYTES_MAX);
+    w->start = (struct reserve_file){
+        .name = START_FILE_NAME,
+        .bytes = START_FILE_STARTS * disk_start_bytes(w->look.reserve, w->look_total),
+    };
     enum status s = find_file(w, &w->look.file);
+    s = s == STATUS_OK ? find_file(w, &w->start) : s;
     return s == STATUS_OK ? find_file(w, &w->last) : s;
 }
 
@@ -209,6 +217,23 @@ static enum status update_last_file(struct disk_watch *w, bool may_reserve)
         return STATUS_OK;
     }
     enum status s = make_file(w, &w->last);
+    w->has_given_up = s != STATUS_OK;
+    return s;
+}
+
+static enum status update_start_file(struct disk_watch *w, bool is_running)
+{
+    if (!is_running && w->start.exists &&
+        w->look.free + w->look_released < w->start.bytes / START_FILE_STARTS) {
+        reached("node: a start takes the space that was kept for it");
+        w->look_released += w->start.bytes;
+        return release_file(w, &w->start);
+    }
+    if (!is_running || w->start.exists || w->from != DISK_STATE_OK || w->has_given_up ||
+        w->look.free < high_bytes(&w->look) + w->look_missing) {
+        return STATUS_OK;
+    }
+    enum status s = make_file(w, &w->start);
     w->has_given_up = s != STATUS_OK;
     return s;
 }
@@ -239,7 +264,8 @@ static void look(struct disk_watch *w, bool may_reserve)
             return;
         }
     }
-    w->look_missing = missing_bytes(&w->look.file) + missing_bytes(&w->last);
+    w->look_missing =
+        missing_bytes(&w->look.file) + missing_bytes(&w->last) + missing_bytes(&w->start);
     enum disk_action action = DISK_ACTION_NONE;
     w->next = disk_judge(w->from, &w->look, &action);
     w->has_given_up = w->has_given_up && w->next == DISK_STATE_OK;
@@ -256,6 +282,9 @@ static void look(struct disk_watch *w, bool may_reserve)
         w->status = make_file(w, &w->last);
     } else {
         w->status = update_last_file(w, may_reserve);
+    }
+    if (w->status == STATUS_OK && action != DISK_ACTION_RESERVE) {
+        w->status = update_start_file(w, may_reserve);
     }
 }
 
@@ -363,7 +392,7 @@ void disk_watch_init(struct disk_watch *w,
         .work = {.run = look_run, .done = look_done},
     };
     int size = snprintf(w->dir, sizeof w->dir, "%s", dir);
-    ensure(size > 0 && (size_t)size + sizeof "/" LAST_FILE_NAME <= sizeof w->dir);
+    ensure(size > 0 && (size_t)size + sizeof "/" START_FILE_NAME <= sizeof w->dir);
     /* Nodes that share a file system must not write the same bytes. */
     prng_init(&w->noise, crc64_jones(env_now_us(env), dir, (size_t)size));
 }
@@ -383,6 +412,7 @@ bool disk_watch_release(struct disk_watch *w)
 {
     ensure(!w->is_started);
     bool has_freed = w->last.exists && release_file(w, &w->last) == STATUS_OK;
+    has_freed = (w->start.exists && release_file(w, &w->start) == STATUS_OK) || has_freed;
     return (w->look.file.exists && release_file(w, &w->look.file) == STATUS_OK) || has_freed;
 }
 

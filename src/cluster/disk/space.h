@@ -18,8 +18,9 @@
  *
  * Whatever fills the disk may take the space of that file, too, and freeing space takes some first.
  * So a second file, DIR/reserve.last, is deleted only when deletions wait for it on a spent disk.
+ * A third, DIR/reserve.start, is deleted only by a start that would otherwise find no space.
  *
- * Both files hold random bytes, which take their space also where a file system compresses or
+ * The files hold random bytes, which take their space also where a file system compresses or
  * deduplicates.
  */
 #ifndef DISK_SPACE_H
@@ -119,6 +120,7 @@ struct disk_watch {
     uint64_t look_released;
     uint64_t look_missing;
     struct reserve_file last;
+    struct reserve_file start;
     struct prng noise;
     bool may_release_last;
     bool has_given_up; /* Creating the reserve file failed although there was space. */

@@ -321,7 +321,7 @@ static void follow_verdict(struct script_batch *b,
         look_again(s);
         return;
     case SCRIPT_HAS_NO_SPACE:
-        finish(job, shard_no_space_verdict(s));
+        finish(job, shard_no_space_verdict(s, NULL));
         return;
     }
     unreachable("every verdict is followed");

@@ -574,7 +574,7 @@ static void release_writes(struct shard *s)
              * in the queue could then overtake it (ORD-7).
              */
             reached("shard: queued write refused, disks are full");
-            r->done(r, has_room ? SHARD_REFUSED : shard_no_space_verdict(s));
+            r->done(r, has_room ? SHARD_REFUSED : shard_no_space_verdict(s, r));
         } else if (is_held_up(s, r, &c) || !admission_release(s, r, &c)) {
             enqueue_write(s, r, &c);
         }

@@ -9,6 +9,11 @@
 #include "model/format/cut_message.h"
 #include "shard/txn/internal.h"
 
+/* Requests wait so long for the next portion of a spent disk, and are refused at once from then. */
+#define PORTION_US (2 * SECOND_US)
+/* After so long without a refusal, the disk may have had space in between. */
+#define SPENT_FORGOTTEN_US (10 * SECOND_US)
+
 /* ---- space for writes ------------------------------------------------------------------------ */
 
 enum shard_space shard_space(const struct shard *s)
@@ -90,6 +95,15 @@ static bool is_of_backup(struct shard *s, const struct command *command)
              bytes_equal_text(s->args.list[1], LAST_DELTA_KEY)));
 }
 
+static bool request_only_frees(struct shard *s, const struct shard_command *c)
+{
+    if (c->command->argument == ARGUMENT_WORK) {
+        struct txn_work work = shard_work_in(s->args.list[1]);
+        return work_only_frees(s, &work);
+    }
+    return only_frees(s, c, s->args.list);
+}
+
 bool shard_has_space_for(struct shard *s, const struct shard_request *r)
 {
     enum shard_space space = shard_space(s);
@@ -101,15 +115,32 @@ bool shard_has_space_for(struct shard *s, const struct shard_request *r)
     if (!command_has_trait(c.command, TRAIT_NEEDS_SPACE) || is_of_backup(s, c.command)) {
         return true;
     }
-    if (c.command->argument == ARGUMENT_WORK) {
-        struct txn_work work = shard_work_in(s->args.list[1]);
-        return shard_has_space_for_work(s, &work);
-    }
-    return space == SHARD_SPACE_TO_FREE && only_frees(s, &c, s->args.list);
+    s->spent.until_us = space == SHARD_SPACE_NONE ? s->spent.until_us : 0;
+    return space == SHARD_SPACE_TO_FREE && request_only_frees(s, &c);
 }
 
-enum shard_verdict shard_no_space_verdict(const struct shard *s)
+/* A spent disk takes deletions and the locks of reads in portions, with a sync between two. */
+static bool awaits_next_portion(struct shard *s, const struct shard_request *r)
 {
+    struct shard_command c;
+    uint64_t now_us = env_now_us(s->env);
+    if (r == NULL || !shard_is_out_of_space(s)) {
+        return false;
+    }
+    if (now_us >= s->spent.until_us) {
+        s->spent.since_us = now_us;
+    }
+    s->spent.until_us = now_us + SPENT_FORGOTTEN_US;
+    shard_decode(s, r->bytes, &c);
+    return now_us < s->spent.since_us + PORTION_US && request_only_frees(s, &c);
+}
+
+enum shard_verdict shard_no_space_verdict(struct shard *s, const struct shard_request *r)
+{
+    if (awaits_next_portion(s, r)) {
+        reached("shard: a deletion waits for the next portion");
+        return SHARD_REFUSED;
+    }
     if (replica_is_transferring(s->replica)) {
         reached("shard: write refused until another node leads");
         return SHARD_REFUSED; /* The retry goes to a leader with a better disk. */

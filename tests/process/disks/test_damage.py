@@ -230,7 +230,8 @@ def test_rebuild_by_root_leaves_files_to_their_owner():
 
 def files_of(data):
     """But for those that a running node is about to make."""
-    return sorted(p for p in Path(data).rglob("*") if p.is_file() and p.suffix != ".new")
+    files = (p for p in Path(data).rglob("*") if p.is_file())
+    return sorted(p for p in files if p.suffix != ".new" and p.stem != "reserve")
 
 
 def test_rebuild_is_refused_where_it_would_lose_data():

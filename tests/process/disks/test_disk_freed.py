@@ -159,6 +159,26 @@ def test_reads_go_on_after_a_restart_on_spent_disks():
     check(not takes_writes(cluster.nodes[0]), "a write is taken")
 
 
+def test_a_node_starts_and_frees_space_without_a_free_byte():
+    """The other program has taken all that the running node has given up."""
+    with Disk(DISK_MIB) as disk:
+        node = Server(data=disk.data).start()
+        with node.client() as client:
+            for i in range(100):
+                check_eq(client.call("SET", f"k:{i}", value_of(f"k:{i}", LARGE_BYTES)), "OK", "SET")
+        wait_until(Path(disk.data, "reserve.start").exists, RESUME_SECONDS, "the space for a start")
+        check_eq(node.stop(), 0, "exit status")
+        for name in ("reserve", "reserve.last"):
+            Path(disk.data, name).unlink(missing_ok=True)
+        disk.fill()
+        node.start()
+        with node.client() as client:
+            check_eq(client.call("GET", "k:1"), value_of("k:1", LARGE_BYTES), "GET")
+            check_eq(client.call("FLUSHALL"), "OK", "FLUSHALL")
+        wait_until(lambda: disk.free_bytes() > 5 * MIB, RESUME_SECONDS, "the space is back")
+        node.kill()
+
+
 def test_a_node_starts_whose_last_compaction_took_all_space():
     """A compaction that dies with its node leaves tables that the store does not name."""
     with Disk(DISK_MIB) as disk:
@@ -191,6 +211,7 @@ if __name__ == "__main__":
             test_nobody_forgets_what_was_deleted,
             test_deletions_free_space_after_the_reserve_was_taken,
             test_reads_go_on_after_a_restart_on_spent_disks,
+            test_a_node_starts_and_frees_space_without_a_free_byte,
             test_a_node_starts_whose_last_compaction_took_all_space,
         ],
         WATCHDOG_SECONDS,

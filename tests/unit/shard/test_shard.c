@@ -613,7 +613,10 @@ TEST(writes_are_refused_without_space)
     w.space = SHARD_SPACE_NONE;
     ask(&w, &a[0], "SET k w");
     check_verdict(&a[0], SHARD_NO_SPACE);
-    ask(&w, &a[0], "DEL k"); /* it needs the log, too */
+    ask(&w, &a[0], "DEL k"); /* It needs the log too, but may get the next portion. */
+    check_verdict(&a[0], SHARD_REFUSED);
+    fake_env_advance(&w.env, 2000);
+    ask(&w, &a[0], "DEL k");
     check_verdict(&a[0], SHARD_NO_SPACE);
     CHECK_EQ(shard_memory(w.shard), 0u);
     check_command(&w, "GET k", "$1\r\nv\r\n");
@@ -662,7 +665,7 @@ TEST(deletions_have_a_reserve)
     check_command(&w, "DBSIZE", ":0\r\n");
     w.space = SHARD_SPACE_NONE;
     ask(&w, &a, "FLUSHALL");
-    check_verdict(&a, SHARD_NO_SPACE);
+    check_verdict(&a, SHARD_REFUSED);
     world_stop(&w);
 }
 

@@ -54,7 +54,8 @@ static void check_answered(struct bout *b, const struct slot *s)
     enum shard_verdict verdict = s->ask.verdict;
     unsigned *no_space = b->no_space[s->order_token];
     /* Requests that were queued after a write that found no space are retried. */
-    b->is_refusing = verdict == SHARD_NO_SPACE || (b->is_refusing && verdict == SHARD_REFUSED);
+    bool may_retry = b->is_refusing || b->w.space == SHARD_SPACE_NONE; /* Deletions then are. */
+    b->is_refusing = verdict == SHARD_NO_SPACE || (may_retry && verdict == SHARD_REFUSED);
     CHECK(verdict == SHARD_DONE || verdict == SHARD_FULL || b->is_refusing || s->is_lost);
     if (s->order_token != 0 && verdict == SHARD_NO_SPACE) {
         no_space[0] = s->number;

@@ -108,6 +108,7 @@ static void delete_rest(const char *dir)
                                       "store",
                                       "reserve",
                                       "reserve.last",
+                                      "reserve.start",
                                       "users",
                                       "users.last",
                                       "node.new",

@@ -209,6 +209,8 @@ TEST(start_on_a_full_disk)
     end();
 }
 
+#define START_BYTES (2 * disk_start_bytes(RESERVE, 1024u * KIB))
+
 /* Fills the disk as a program does that also takes the space of the first file. */
 static void fill_twice(void)
 {
@@ -216,14 +218,15 @@ static void fill_twice(void)
     disk_watch_start(&watch);
     fake_env_run_all(&env);
     look();
+    look();
     CHECK_EQ(watch.missing, MARK);
     fill_to(1024u * KIB - 4 * RESERVE);
     look();
     look();
     CHECK_EQ(watch.missing, 0u);
-    fill_to(1024u * KIB - MARK - FILE_BYTES);
+    fill_to(1024u * KIB - START_BYTES - MARK - FILE_BYTES);
     look();
-    fill_to(1024u * KIB - MARK);
+    fill_to(1024u * KIB - START_BYTES - MARK);
 }
 
 TEST(only_deletions_get_the_last_file)
@@ -249,6 +252,23 @@ TEST(a_start_gets_the_last_file)
     disk_watch_look(&watch);
     CHECK_EQ(watch.released, MARK);
     CHECK(fake_env_file(&env, DIR "/reserve.last") == NULL);
+    end();
+}
+
+TEST(only_a_start_without_any_space_gets_the_third_file)
+{
+    fill_twice();
+    watch.wants_last = true;
+    look();
+    for (unsigned is_taken = 0; is_taken < 2; is_taken++) {
+        CHECK(fake_env_file(&env, DIR "/reserve.start") != NULL);
+        disk_watch_stop(&watch);
+        disk_watch_init(&watch, &env.base, DIR, RESERVE, on_changed, &env);
+        disk_watch_look(&watch);
+        CHECK_EQ(watch.released, is_taken * START_BYTES);
+        fill_to(1024u * KIB - START_BYTES);
+    }
+    CHECK(fake_env_file(&env, DIR "/reserve.start") == NULL);
     end();
 }
 
