@@ -86,7 +86,9 @@ void sim_env_order_scrub(struct sim_env *e, uint64_t order)
     if (sim_env_is_running(e)) {
         struct gateway_scrub *g = &e->node->services.scrub;
         g->order = order;
+        e->place = SIM_PLACE_LOOP;
         g->order_us = env_now_us(&e->env);
+        e->place = SIM_PLACE_OUTSIDE;
     }
 }
 

@@ -220,9 +220,25 @@ def test_numbers() -> None:
     check(compare_replicas(cluster, [0]) > 2 * NUMBER_ROUNDS, "too few keys were compared")
 
 
+def test_scrubs() -> None:
+    """The digests cover the rows of every kind, and the locks and sessions in memory."""
+    cluster = Cluster(3, 4, OPTIONS)
+    for node, binary in zip(cluster.nodes, (X86_64, ARM64, X86_64)):
+        node.binary = binary
+    first = with_zookeeper(cluster.nodes[0])
+    cluster.spawn()
+    cluster.wait_ready(seconds=SECONDS)
+    wait_until(lambda: all(map(cluster.has_level, cluster.nodes)), SECONDS, "the level")
+    dice = random.Random(1)
+    with first.client(SECONDS) as client:
+        write_all_kinds(first, client)
+        client.pipeline([each for key in range(20) for each in commands_with_numbers(dice, key)])
+    verb("verify", "--connect", f"127.0.0.1:{first.port}", says="replaced 0")
+
+
 if __name__ == "__main__":
     lib.START_SECONDS = SECONDS
     for program, machine in ELF_MACHINES.items():
         check_eq(Path(program).read_bytes()[18], machine, f"the processor of {program}")
     tests = [test_directories, test_encrypted_directories, test_backups]
-    run([*tests, test_differential_commands, test_numbers], WATCHDOG_SECONDS)
+    run([*tests, test_differential_commands, test_numbers, test_scrubs], WATCHDOG_SECONDS)

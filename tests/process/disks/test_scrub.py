@@ -153,13 +153,15 @@ def test_a_node_with_a_damaged_table_rebuilds_itself():
     cluster.wait_healthy()
     check(node.is_running() and "store_damaged" in node.said(), f"no rebuild: {node.said()}")
     check(Path(node.data, "damaged.1/store").is_dir(), "the old files are gone")
-    check("replaced" not in node.verb("verify"), "the second scrub finds something")
+    check_says(node.verb("verify"), "replaced 0")
 
 
 def test_a_scrub_leaves_no_old_log():
     (node,) = Members(1, 1).start().nodes
     node.call("SET", "key", "value")
-    (segment,) = [path for path in Path(node.data, "log").iterdir() if b"value" in path.read_bytes()]
+    (segment,) = [
+        path for path in Path(node.data, "log").iterdir() if b"value" in path.read_bytes()
+    ]
     flip(segment, [segment.read_bytes().index(b"value")])
     node.verb("verify")
     wait_until(lambda: not segment.exists(), SETTLE_SECONDS, "the end of the damaged segment")
