@@ -10,7 +10,7 @@ from pathlib import Path
 import helpers  # noqa: F401
 from disks.test_damage import flip, tables
 from lib import check, check_eq, long, run, sample_or_all, wait_until
-from members import SETTLE_SECONDS, Members, check_says, facts_of
+from members import SETTLE_SECONDS, Members, check_says
 
 KEYS = 2000
 ROCKSDB = ctypes.CDLL(ctypes.util.find_library("rocksdb"))
