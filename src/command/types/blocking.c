@@ -307,12 +307,9 @@ static enum command_result blocking_run(struct command_call *call)
     if (error != NULL) {
         return command_fail(call, error);
     }
-    /* Only the source of a move is seen as it was. This look removes an expired destination. */
-    if (began_ms != 0 && plain_of(call->command)->shape == SHAPE_MOVE && pop.most != 0 &&
-        view_get(call->view, call->args[2], &(struct object){0}) == STATUS_NOT_CACHED) {
-        return COMMAND_NOT_CACHED;
-    }
-    call->view->past_ms = (uint64_t)began_ms;
+    /* A late move would make an element that readers have seen expire appear in another key. */
+    bool fills_another = plain_of(call->command)->shape == SHAPE_MOVE && pop.most != 0;
+    call->view->past_ms = fills_another ? 0 : (uint64_t)began_ms;
     enum command_result result = pop_first(call, &pop, has_slept);
     call->view->past_ms = 0;
     return result;

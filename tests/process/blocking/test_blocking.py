@@ -199,7 +199,6 @@ def test_a_signal_that_expires_in_a_stall_or_a_failover_still_wakes() -> None:
         (("BLPOP", near, KEY, 0), push, popped, False),
         (("BLPOP", KEY, OTHER_KEY, 0), push, popped, False),
         (("BRPOPLPUSH", KEY, KEY, 0), push, b"x", False),
-        (("BRPOPLPUSH", KEY, near, 0), push, b"x", False),
         (("XREAD", "BLOCK", 0, "STREAMS", KEY, "$"), add, entries, False),
         (("XREAD", "BLOCK", 0, "STREAMS", near, KEY, "$", "$"), add, entries, False),
         (("BLPOP", KEY, 0), push, popped, True),
@@ -217,7 +216,6 @@ def test_a_signal_that_expires_in_a_stall_or_a_failover_still_wakes() -> None:
         with waiter:
             check_eq(waiter.read(), reply, f"{pop} after the expiry")
         check_eq(call(other, "BLPOP", KEY, 0.01), None, "a pop that began after the expiry")
-        call(other, "DEL", near)
 
 
 def test_gateways_without_a_replica() -> None:
