@@ -155,7 +155,7 @@ bool shard_may_delay(const struct shard *s)
 {
     return s->checks_locks || admission_is_needed(s) || s->rewind.is_wanted ||
            s->proposals.barrier > s->proposals.applied || !replica_is_leader(s->replica) ||
-           shard_awaits_level(s) || s->proposals.is_paced;
+           shard_awaits_level(s) || s->proposals.is_paced || shard_is_out_of_space(s);
 }
 
 void shard_submit(struct shard *s, struct shard_request *r)
