@@ -11,6 +11,7 @@
  * round trips, loses an attempt of 4, waits 8 for the rival, and reserves, fetches and votes in 8.
  */
 #define PROMPT_TRIPS 24u
+#define RIVAL_TRIPS 8u
 
 struct span {
     uint64_t from_us;
@@ -91,7 +92,8 @@ static void fire_sample(void *owner, void *item, uint64_t tag)
 
 uint64_t fault_free_for(const struct fault_free *w, uint64_t from_us, uint64_t us)
 {
-    us += us > 0 ? world_trips_us(w->network->world, PROMPT_TRIPS) : 0;
+    unsigned trips = PROMPT_TRIPS + w->more_rivals * RIVAL_TRIPS;
+    us += us > 0 ? world_trips_us(w->network->world, trips) : 0;
     const struct span *spans = (const void *)w->spans.data;
     for (size_t i = 0; i < w->spans.size / sizeof spans[0]; i++) {
         uint64_t start_us = MAX(spans[i].from_us, from_us);

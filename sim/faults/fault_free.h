@@ -10,6 +10,7 @@
 struct fault_free {
     const struct sim_network *network;
     const struct watch *watch;
+    unsigned more_rivals; /* A command may wait in line behind so many, beside the first. */
     /* private */
     struct buf spans;      /* struct span */
     uint64_t changes;      /* faults and changes of leaders, as of the last sample */

@@ -301,6 +301,7 @@ void streams_init(struct streams *s, struct workload *workload, const struct wat
     *s = (struct streams){.is_on = is_on, .prng = world_prng(workload->world, PURPOSE_STREAMS)};
     stream_history_init(&s->history, workload->world);
     fault_free_init(&s->fault_free, w);
+    s->fault_free.more_rivals = STREAM_CLIENTS - 2; /* Each other client may have one turn first. */
     for (unsigned i = 0; i < STREAM_CLIENTS; i++) {
         struct stream_client *c = &s->clients[i];
         c->streams = s;
