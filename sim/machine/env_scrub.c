@@ -92,6 +92,14 @@ void sim_env_order_scrub(struct sim_env *e, uint64_t order)
     }
 }
 
+bool sim_env_has_replicas(const struct sim_env *e)
+{
+    group_set_each(g, &e->node->held) {
+        return true;
+    }
+    return false;
+}
+
 bool sim_env_is_scrubbed(const struct sim_env *e, uint64_t order)
 {
     const struct node *node = e->node;

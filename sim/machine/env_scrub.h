@@ -17,7 +17,8 @@ bool sim_env_is_scrubbing(const struct sim_env *e);
 void sim_env_order_scrub(struct sim_env *e, uint64_t order);
 /* From now on, any damage that the machine still has fails the run. */
 void sim_env_forget_damage(struct sim_env *e);
-/* The node must be running for these two. */
+/* The node must be running for these three. */
+bool sim_env_has_replicas(const struct sim_env *e);
 bool sim_env_is_scrubbed(const struct sim_env *e, uint64_t order);
 uint64_t sim_env_log_segment(const struct sim_env *e, bool is_oldest);
 

@@ -93,7 +93,8 @@ void run_scrub_rot(struct run *r, struct sim_env *e)
     if (!run_goes_on(r) || !sim_env_is_running(e) || !(e->is_rotten || e->loses_rows)) {
         return;
     }
-    if (excuse_if(EXCUSE_NO_SCRUB_YET, node_level(e->node) < LEVEL_SCRUB)) {
+    if (excuse_if(EXCUSE_NO_SCRUB_YET, node_level(e->node) < LEVEL_SCRUB) ||
+        excuse_if(EXCUSE_NOTHING_TO_SCRUB, !sim_env_has_replicas(e))) {
         sim_env_rebuild(e);
         return;
     }
