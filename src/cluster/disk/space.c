@@ -283,7 +283,7 @@ static void look(struct disk_watch *w, bool may_reserve)
     } else {
         w->status = update_last_file(w, may_reserve);
     }
-    if (w->status == STATUS_OK && action != DISK_ACTION_RESERVE) {
+    if (w->status == STATUS_OK && (!may_reserve || action != DISK_ACTION_RESERVE)) {
         w->status = update_start_file(w, may_reserve);
     }
 }
