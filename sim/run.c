@@ -753,6 +753,7 @@ void run_compare_at_rest(struct run *r)
     run_expect(r, is_all_up, ANSWER_PATIENCE_US, "a node does not come back");
     scrub(r);
     run_expect(r, is_placed, REPAIR_PATIENCE_US, "the replicas do not become as the map wishes");
+    run_scrubs_stop(r);
     run_for(r, world_paced(&r->world, CALM_US)); /* Dropped replicas leave the stores. */
     compare(r, false);
 }
