@@ -96,8 +96,9 @@ struct last_backup {
 
 struct node_scrub {
     uint64_t look_us;
-    uint64_t finished_ms; /* of the last scrub of the node's first group */
-    uint64_t damaged_id;  /* of the replica in which damage was found, or 0 */
+    uint64_t finished_ms;   /* of the last scrub of the node's first group */
+    uint64_t damaged_id;    /* of the replica in which damage was found, or 0 */
+    uint64_t held_until_us; /* No compaction begins until then; 0 without damage. */
     uint32_t damaged_group;
     bool has_looked;
     bool wants_rebuild;
@@ -338,13 +339,13 @@ void node_admin_fit_clients(struct node *node);
 bool node_want_stop(void *owner);
 /* Carries out a pending SHUTDOWN. Call it at the end of each turn. */
 void node_admin_flush(struct node *node);
-
-/* node_scrub.c */
-void node_scrub_flush(struct node *node);
 /* Updates the rates. Call it at the end of each turn and before reading them. */
 void node_note_rates(struct node *node);
 /* Returns the sum of the applied indexes of all local replicas. */
 uint64_t node_applied_entries(void *owner);
+
+/* node_scrub.c */
+void node_scrub_flush(struct node *node);
 
 /* node_locks.c */
 void node_locks_create(struct node *node);

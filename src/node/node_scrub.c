@@ -7,8 +7,9 @@
 #include "node/node_internal.h"
 
 #define LOOK_US (100 * MS_US)
-/* The old files are kept, so the new ones must fit beside them, and leave so many reserves. */
-#define SPARE_RESERVES 2u
+/* Without compactions, reads slow down and the disk fills. So they wait for a rebuild only so long.
+ */
+#define REBUILD_WAIT_US (UINT64_C(3600) * SECOND_US)
 
 /* Nobody reads the log before the next start, so it is written anew once in each scrub. */
 static void renew_log(struct node *node)
@@ -42,9 +43,10 @@ static bool is_outvoted(struct node *node, uint32_t group)
            shard_scrub_state(node->groups[group].shard)->outvoted == own->damaged_id;
 }
 
+/* The old files are kept, so the new ones must fit beside them. */
 static bool may_rebuild(const struct node *node)
 {
-    uint64_t bytes = SPARE_RESERVES * node->disk.watch.reserve + log_disk_bytes(&node->log);
+    uint64_t bytes = log_disk_bytes(&node->log);
     group_set_each(g, &node->held) {
         const struct scrub_state *state = shard_scrub_state(node->groups[g].shard);
         if (state->has_dispute || state->had_dispute) {
@@ -52,19 +54,30 @@ static bool may_rebuild(const struct node *node)
         }
         bytes += shard_bytes(node->groups[g].shard);
     }
-    return node->disk.watch.free > bytes && cluster_can_refill(&node->cluster);
+    return disk_spare_bytes(&node->disk) > bytes && cluster_can_refill(&node->cluster);
+}
+
+/* Dropping the outvoted replica asks for a compaction, which would halt the node. */
+static void avoid_damage(struct node *node, uint64_t now_us)
+{
+    struct node_scrub *own = &node->scrub;
+    own->held_until_us = own->held_until_us != 0 ? own->held_until_us : now_us + REBUILD_WAIT_US;
+    store_hold_compactions(&node->store, now_us < own->held_until_us);
 }
 
 void node_scrub_flush(struct node *node)
 {
     uint64_t now_us = env_now_us(node->env);
+    uint32_t group = cuts_damaged_group(node->cuts);
     scrub_flush(&node->services.scrub);
+    if (group != CUTS_NO_DAMAGE) {
+        avoid_damage(node, now_us);
+    }
     if (now_us < node->scrub.look_us || !node->cluster.has_started_groups) {
         return;
     }
     node->scrub.look_us = now_us + LOOK_US;
     renew_log(node);
-    uint32_t group = cuts_damaged_group(node->cuts);
     if (group != CUTS_NO_DAMAGE && !node->scrub.wants_rebuild && is_outvoted(node, group) &&
         may_rebuild(node) && scrub_has_rebuild_turn(&node->services.scrub) &&
         node_want_stop(node)) {

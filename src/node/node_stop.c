@@ -73,8 +73,8 @@ static void begin_last_sync(struct node *node)
 {
     node_move(node, NODE_STATE_SYNCING);
     node->disk.is_stopping = true;
-    node->skips_sync =
-        !node_store_lasts(node) || !node->cluster.has_started_groups || node_is_out_of_space(node);
+    node->skips_sync = !node_store_lasts(node) || !node->cluster.has_started_groups ||
+                       node_is_out_of_space(node) || node_wants_rebuild(node);
     if (!node->skips_sync) {
         store_sync_soon(&node->store);
         store_flush(&node->store);

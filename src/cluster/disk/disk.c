@@ -381,15 +381,18 @@ static bool is_store_over_quota(const struct disk *d)
     return d->is_behind && store_lacks_space(d->store) && d->watch.free > d->watch.reserve;
 }
 
+uint64_t disk_spare_bytes(const struct disk *d)
+{
+    return d->watch.free - MIN(d->watch.free, SPARE_RESERVES * d->watch.reserve);
+}
+
 /*
  * Groups that the map places only here must propose in the same turn (gateway/router/round.c), so
  * a transfer to a replica that has just left the map must not hold one of them back.
  */
 static void flush_snapshots(struct disk *d)
 {
-    uint64_t kept = SPARE_RESERVES * d->watch.reserve;
-    uint64_t spare = d->watch.free > kept ? d->watch.free - kept : 0;
-    bool may_hold = snapshots_flush(d->snapshots, d->background.has_clients, spare);
+    bool may_hold = snapshots_flush(d->snapshots, d->background.has_clients, disk_spare_bytes(d));
     for (uint32_t g = 0; may_hold && g < d->group_count; g++) {
         if (d->groups[g].replica != NULL && d->groups[g].node_count == 1) {
             replica_hold_proposals(d->groups[g].replica, false);
@@ -399,8 +402,7 @@ static void flush_snapshots(struct disk *d)
 
 static bool has_room_for_spares(const struct disk *d)
 {
-    return d->watch.free > SPARE_RESERVES * d->watch.reserve && !disk_is_full(d) &&
-           !store_lacks_space(d->store);
+    return disk_spare_bytes(d) > 0 && !disk_is_full(d) && !store_lacks_space(d->store);
 }
 
 void disk_before_flush(struct disk *d)
@@ -509,7 +511,7 @@ static void share_time(struct disk *d)
     const struct store *s = d->store;
     const struct stats *n = d->stats;
     bool is_syncing = s->is_syncing || s->is_sync_wanted;
-    bool is_space_short = d->watch.total > 0 && d->watch.free <= SPARE_RESERVES * d->watch.reserve;
+    bool is_space_short = d->watch.total > 0 && disk_spare_bytes(d) == 0;
     struct background_facts facts = {
         .requests = n->keyspace_hits + n->keyspace_misses + n->zookeeper_reads +
                     n->requests_forwarded + n->entries_applied,

@@ -250,6 +250,7 @@ static void note_scrub(const struct node *node, uint64_t *figures)
     figures[HEALTH_SCRUB_FOUND_GROUP] = sum.found_group;
     figures[HEALTH_SCRUB_DISPUTES] = sum.disputed;
     figures[HEALTH_SCRUB_DISPUTED_GROUP] = sum.disputed_group;
+    figures[HEALTH_IS_STORE_DAMAGED] = node->scrub.held_until_us != 0;
 }
 
 static void list_peers(const struct cluster *c, struct buf *out)

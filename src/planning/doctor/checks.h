@@ -91,7 +91,7 @@ check_fn check_disk_full, check_disk_filling, check_disk_slow, check_clock_skew,
 /* checks_load.c */
 check_fn check_hot_key, check_cross_group, check_old_transaction, check_idle_cores;
 /* checks_scrub.c */
-check_fn check_replicas_differ, check_replica_replaced, check_scrub_overdue;
+check_fn check_replicas_differ, check_replica_replaced, check_store_damaged, check_scrub_overdue;
 void summarize_scrub(const struct checkup *c, struct buf *out);
 /* checks_servers.c */
 check_fn check_restarts, check_nodes_withheld, check_small_node, check_small_non_voter;

@@ -59,6 +59,15 @@ void check_replica_replaced(const struct exam *e, struct finding *f)
     f->severity = is_recent ? SEVERITY_WARNING : SEVERITY_NOTE;
 }
 
+void check_store_damaged(const struct exam *e, struct finding *f)
+{
+    exam_each(n, e) {
+        if (exam_figure(e, n, HEALTH_IS_STORE_DAMAGED) != 0) {
+            finding_add(f, n, "has a damaged table, and has not rebuilt itself yet");
+        }
+    }
+}
+
 /* A cluster that has been switched off gets an hour to catch up. */
 void check_scrub_overdue(const struct exam *e, struct finding *f)
 {

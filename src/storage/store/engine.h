@@ -110,6 +110,7 @@ struct store_engine_ops {
 struct store_engine {
     const struct store_engine_ops *ops;
     _Atomic uint64_t borrowed_bytes; /* The row cache must leave this much to the engine. */
+    _Atomic bool holds_compactions;  /* It takes effect with the next write. */
 };
 
 /* Appends a key to a key list, as a little-endian u32 size followed by the bytes. */

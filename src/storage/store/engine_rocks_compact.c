@@ -140,13 +140,19 @@ static char *ensure_tiny_table(struct engine_rocks *e)
     return failure;
 }
 
+void rocks_update_pause(struct engine_rocks *e)
+{
+    bool is_paused = e->makes_way || e->base.holds_compactions;
+    if (e->is_paused != is_paused) {
+        rocks_set_option(e, "disable_auto_compactions", is_paused ? "true" : "false");
+        e->is_paused = is_paused;
+    }
+}
+
 static void set_paused(struct engine_rocks *e, bool is_paused)
 {
-    if (e->is_paused == is_paused) {
-        return;
-    }
-    rocks_set_option(e, "disable_auto_compactions", is_paused ? "true" : "false");
-    e->is_paused = is_paused;
+    e->makes_way = is_paused;
+    rocks_update_pause(e);
 }
 
 /*
@@ -271,7 +277,7 @@ void rocks_compact_init(struct engine_rocks *e)
         rocksdb_compactionfilterfactory_create(e, keep_engine, filter_create, filter_name));
     /* No compaction may take the space for the tiny table, or merge it while it is in level 0. */
     rocksdb_options_set_disable_auto_compactions(e->options, 1);
-    e->is_paused = true;
+    e->is_paused = e->makes_way = true;
 }
 
 char *rocks_compact_start(struct engine_rocks *e)

@@ -47,6 +47,7 @@ struct engine_rocks {
     _Atomic bool may_resume;
     _Atomic bool is_steered; /* The one thread that has set this owns the fields below. */
     bool is_paused;          /* RocksDB starts no compactions of its own. */
+    bool makes_way;          /* It must start none, for lack of space. */
     uint64_t errors_seen;    /* RocksDB's count of background errors at the last lift_error */
     struct rocks_growth growth;
 };
@@ -84,6 +85,8 @@ void rocks_adapt(struct engine_rocks *e);
 
 /* Call this when a write or sync got NO_SPACE. It pauses compactions until rocks_compact. */
 void rocks_make_way(struct engine_rocks *e);
+/* Pauses or resumes compactions, as the engine's flags say. The caller has set is_steered. */
+void rocks_update_pause(struct engine_rocks *e);
 
 /* This changes e->options, so call it before the database is opened. */
 void rocks_compact_init(struct engine_rocks *e);

@@ -243,6 +243,7 @@ void rocks_adapt(struct engine_rocks *e)
         return; /* The next write comes here again. */
     }
     uint64_t bytes = rocks_property(&e->base, "rocksdb.live-sst-files-size");
+    rocks_update_pause(e);
     adapt_cache(e, bytes);
     if (g->is_cold ? bytes < g->cold_bytes / WARM_PART : bytes > g->cold_bytes) {
         g->is_cold = !g->is_cold;

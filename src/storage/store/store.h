@@ -350,6 +350,8 @@ MUST_CHECK enum status store_flush_now(struct store *s);
  * the ranges are passed to the engine, which waits until no snapshot that may need them is open.
  */
 bool store_compact(struct store *s, struct buf *drops);
+/* While they are held, no compaction begins, and so none can meet a damaged table. */
+void store_hold_compactions(struct store *s, bool is_held);
 /*
  * Returns the size of the write buffer minus its largest value, so that one huge value does not
  * throttle other writes.

@@ -40,3 +40,8 @@ bool store_compact(struct store *s, struct buf *drops)
     env_work_submit(s->env, &s->compact_work);
     return false;
 }
+
+void store_hold_compactions(struct store *s, bool is_held)
+{
+    s->engine->holds_compactions = is_held;
+}

@@ -13,6 +13,7 @@ from lib import check, check_eq, long, run, sample_or_all, wait_until
 from members import SETTLE_SECONDS, Members, check_says
 
 KEYS = 2000
+SYNCS = 5  # Each scrub has the store synced, which reports a compaction that has failed.
 ROCKSDB = ctypes.CDLL(ctypes.util.find_library("rocksdb"))
 PASSWORD = ["--requirepass", "a-long-enough-password"]
 
@@ -129,14 +130,17 @@ def test_nothing_is_discarded_without_a_majority():
     check("replicas-differ" not in findings(first), "the finding outlasts its cause")
 
 
-def damaged(count):
-    cluster = filled(count, 1, value=lambda: random.randbytes(1000))
-    node = cluster.nodes[-1]
+def damage(cluster, node):
     node.stop()
     table = max(tables(node), key=lambda path: path.stat().st_size)
     flip(table, [table.stat().st_size // 2])
     node.start()
     cluster.wait_healthy()
+
+
+def damaged(count):
+    cluster = filled(count, 1, value=lambda: random.randbytes(1000))
+    damage(cluster, cluster.nodes[-1])
     return cluster
 
 
@@ -150,10 +154,20 @@ def test_a_node_with_a_damaged_table_rebuilds_itself():
     cluster = damaged(3)
     node = cluster.nodes[-1]
     check_says(cluster.nodes[0].verb("verify"), "the replica on node 3", "replaced 1")
+    wait_until(lambda: "rebuild data=" in node.said(), SETTLE_SECONDS, "the rebuild")
+    wait_until(lambda: "ready" in node.said().split("rebuild data=")[1], SETTLE_SECONDS, "a start")
     cluster.wait_healthy()
-    check(node.is_running() and "store_damaged" in node.said(), f"no rebuild: {node.said()}")
     check(Path(node.data, "damaged.1/store").is_dir(), "the old files are gone")
     check_says(node.verb("verify"), "replaced 0")
+
+    # The next node must wait for minutes, although its dropped replica calls for a compaction.
+    waiting = cluster.nodes[1]
+    damage(cluster, waiting)
+    check_says(node.verb("verify"), "the replica on node 2", "replaced 1")
+    for _ in range(SYNCS):
+        check_says(node.verb("verify"), "replaced 0")
+    check(waiting.is_running() and "store_damaged" not in waiting.said(), waiting.said())
+    check_says(findings(node), "store-damaged", "Node 2 has a damaged table")
 
 
 def test_a_scrub_leaves_no_old_log():
