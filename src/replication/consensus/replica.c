@@ -289,6 +289,7 @@ void replica_durable(struct replica *r, uint64_t batch)
         note_state_sync(r);
     }
     replica_send_deferred(r);
+    replica_ask_for_refused(r);
     if (r->forced_batch != 0) {
         if (r->forced_batch <= batch) {
             replica_force_end(r);
@@ -384,6 +385,35 @@ static bool outruns_apply(const struct replica *r, const struct engine_message *
            m->append.prev_index + m->append.count <= m->append.commit;
 }
 
+static void note_refusal(struct replica *r, const struct engine_message *m)
+{
+    if (m->append.prev_index <= r->entry_last &&
+        m->append.prev_index + m->append.count > r->entry_last) {
+        r->refusal = (struct refused_append){m->peer, m->term, r->entry_last + 1, payload_bytes(m)};
+    }
+}
+
+/* This sends the rejection that the leader's next heartbeat would get (FLOW-6). */
+void replica_ask_for_refused(struct replica *r)
+{
+    struct refused_append refusal = r->refusal;
+    if (refusal.index == 0 || r->is_full || !log_has_room(r, refusal.bytes)) {
+        return;
+    }
+    r->refusal.index = 0;
+    if (refusal.term == r->term && refusal.index == r->entry_last + 1 && r->pull.index == 0 &&
+        !r->is_installing && !r->is_stopped) {
+        reached("consensus: a follower asks for the entries that it has refused");
+        struct engine_message m = {
+            .type = ENGINE_APPEND_RESULT,
+            .peer = refusal.leader,
+            .term = refusal.term,
+            .append_result = {.rejected = refusal.index, .last_index = r->entry_last},
+        };
+        (void)replica_send(r, &m, PEER_URGENT);
+    }
+}
+
 void replica_receive(struct replica *r,
                      const struct message_route *route,
                      const struct engine_message *m)
@@ -400,6 +430,9 @@ void replica_receive(struct replica *r,
         fits.append.count = is_taken && !outruns_apply(r, m) ? fitting_count(r, m) : 0;
         if (fits.append.count < m->append.count) {
             reached("consensus: entries are refused");
+        }
+        if (!is_taken) {
+            note_refusal(r, m);
         }
         replica_pull_append(r, route, &fits);
         return;
@@ -449,6 +482,7 @@ uint64_t replica_propose(struct replica *r, struct bytes entry, struct shared *m
 void replica_set_full(struct replica *r, bool is_full)
 {
     r->is_full = is_full;
+    replica_ask_for_refused(r);
 }
 
 void replica_hold_proposals(struct replica *r, bool is_held)

@@ -171,6 +171,14 @@ struct apply_ahead {
     uint64_t frozen; /* what `index` was when the current write-back began */
 };
 
+/* A follower had no room for an append of this size, and so lacks the entries from `index` on. */
+struct refused_append {
+    uint64_t leader;
+    uint64_t term;
+    uint64_t index; /* 0 if there is nothing to ask for */
+    uint64_t bytes;
+};
+
 struct replica {
     struct env *env;
     struct log *log;
@@ -228,6 +236,7 @@ struct replica {
     uint64_t index_fetched;      /* entry pinned because a follower is fetching it */
     uint64_t fetched_ms;         /* time of the last request for that entry */
     uint64_t pending_bytes;
+    struct refused_append refusal;
     bool is_waiting; /* apply() lacks rows until replica_resume. */
     bool is_full;    /* The disk is full. */
     bool is_held;    /* See replica_hold_proposals. */
@@ -402,6 +411,8 @@ void replica_pull_append(struct replica *r,
 
 /* Returns false if the disk is full or the log's backlog is too large. */
 bool replica_takes_entries(const struct replica *r, uint64_t bytes);
+/* Call this when that may have changed. */
+void replica_ask_for_refused(struct replica *r);
 
 /* ---- replica_transfer.c: leadership transfer ------------------------------------------------- */
 

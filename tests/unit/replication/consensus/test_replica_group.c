@@ -540,6 +540,23 @@ TEST(follower_with_a_slow_disk_is_not_flooded)
     world_destroy(w);
 }
 
+TEST(refused_entries_come_again_without_a_heartbeat)
+{
+    struct node *leader = NULL;
+    struct world *w = world_with_leader(&leader);
+    struct node *follower = other_of(w, leader, NULL);
+    replica_set_full(follower->replica, true);
+    CHECK(propose(leader, "first") > 0);
+    world_settle(w);
+    uint64_t last = propose(leader, "second");
+    world_settle(w);
+    CHECK_EQ(replica_last_index(follower->replica), last - 2);
+    replica_set_full(follower->replica, false);
+    world_settle(w);
+    CHECK_EQ(replica_last_index(follower->replica), last);
+    world_destroy(w);
+}
+
 /* What a follower has missed comes in one append, which may be more than its disk has left. */
 TEST(follower_with_little_space_catches_up_in_steps)
 {
