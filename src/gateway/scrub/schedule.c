@@ -8,7 +8,7 @@
 /* A scrub hurries for this long after its tool has last asked. */
 #define ORDER_MS 10000u
 #define ORDER_TRIPS 20u
-#define BYTES_PER_SECOND_MIN MIB
+#define BYTES_PER_SECOND_MIN (256u * KIB)
 /* A node aims to get through its groups in this part of the interval. */
 #define INTERVAL_DIVISOR 2u
 /* The last leader's time may have been so far ahead. Beyond that, time has been set back. */
