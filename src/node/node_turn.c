@@ -41,8 +41,12 @@ static enum hold find_hold(const struct node *node)
 static void flush_shards(struct node *node)
 {
     enum hold hold = find_hold(node);
+    bool is_cut_overdue = cuts_are_overdue(node->cuts);
     group_set_each(g, &node->held) {
         struct shard *shard = node->groups[g].shard;
+        if (is_cut_overdue) {
+            shard_limit_backlog(shard);
+        }
         if (hold == HOLD_NONE) {
             shard_flush(shard);
         } else {

@@ -77,6 +77,7 @@ shard_lib = static_library(
         'upkeep/split.c',
         'writes/grow.c',
         'writes/proposals.c',
+        'writes/quota.c',
         'writes/space.c',
         'znodes/apply.c',
         'znodes/contenders.c',

@@ -11,6 +11,7 @@
 #include "shard/task.h"
 #include "shard/txn/parts.h"
 #include "shard/upkeep/parts.h"
+#include "shard/writes/parts.h"
 #include "shard/znodes/parts.h"
 
 /* Any function may be NULL. */
@@ -58,6 +59,7 @@ static const struct part parts[] = {
     {PRIVATE(available), .is_idle = shard_available_is_idle, .destroy = shard_available_deinit,
      .check = shard_available_check},
     {.refuse = script_queue_refuse}, /* Scripts let go of their keys before the lock queue looks. */
+    {PRIVATE(quota), .refuse = quota_lift, .check = quota_check},
     {PRIVATE(lock_queue), .init = lock_queue_init, .refuse = lock_queue_inherit,
      .destroy = lock_queue_deinit, .check = lock_queue_check},
     {PRIVATE(drain), .destroy = drain_deinit, .check = drain_check},

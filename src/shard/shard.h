@@ -533,6 +533,8 @@ bool shard_runs_ahead(const struct shard *s);
 bool shard_is_behind_barrier(const struct shard *s);
 /* Returns a count that rises whenever applying makes progress, also within a long command. */
 uint64_t shard_apply_steps(const struct shard *s);
+/* Has an overloaded leader hold writes back, so that its backlog ends. It lasts for a second. */
+void shard_limit_backlog(struct shard *s);
 /* Counts the pages of objects, the pages that wait for removal, and the chores of a replica. */
 struct shard_page_counts {
     uint64_t pages;

@@ -17,6 +17,7 @@
 #include "shard/upkeep/split.h"
 #include "shard/upkeep/upkeep.h"
 #include "shard/writes/proposals.h"
+#include "shard/writes/quota.h"
 #include "shard/znodes/znodes.h"
 
 /* A leader's timestamp cache knows nothing of the work up to this time (txn/told_time.c). */
@@ -62,6 +63,7 @@ struct shard {
     struct freshness *freshness;
     struct readers *readers;
     struct available_fetch *available;
+    struct proposal_quota *quota;
     struct lock_queue *lock_queue;
     struct cut_hold *cut;
     struct drain *drain;

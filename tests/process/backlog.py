@@ -97,8 +97,9 @@ class Site(Distant):
         self.wait_voters([node for node in self.nodes if node is not follower], PATIENCE_SECONDS)
 
     def split(self) -> None:
+        child = self.kind.groups + 1
         check_served([self.leader().call("DOUGONG", "SPLIT", 1)])
-        wait_until(lambda: 2 in self.leaders(), PATIENCE_SECONDS, "the group splits")
+        wait_until(lambda: child in self.leaders(), PATIENCE_SECONDS, "the group splits")
 
     def hand_over(self) -> None:
         heir = self.follower()

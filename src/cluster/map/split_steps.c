@@ -180,6 +180,7 @@ static void lead_parent(struct cluster *c, const struct map_group *plan)
         return; /* It must repeat the earlier splits first, which this one would void. */
     }
     struct split_order order = {.epoch = plan->epoch, .child = (uint16_t)c->map->group_count};
+    shard_limit_backlog(parent->shard);
     if (has_timed_out(c, plan)) {
         shard_split(parent->shard, &order);
     } else if (replica_settled_config(parent->replica, &config) &&

@@ -13,6 +13,9 @@
 #define ATTEMPTS_KEPT 2u
 /* Reads may be this far ahead of the rate, so that quick ones make up for slow ones. */
 #define BURST_US (40u * MS_US)
+/* A cut is overdue after this time, unless its tool has been silent for longer than an attempt. */
+#define OVERDUE_MS 2000u
+#define ATTEMPT_MS_MAX 15000u
 #define PLACES (CUTS_BACKUPS_MAX + CUTS_SCRUBS_MAX)
 
 struct cut {
@@ -26,6 +29,7 @@ struct cut {
 struct backup {
     uint64_t id;
     uint64_t heard_us;
+    uint64_t awaited_since_us;
     struct list cuts;
     bool awaits_cut;
 };
@@ -106,6 +110,7 @@ static void forget(struct backup *b)
         cut_destroy(container_of(link, struct cut, link));
     }
     b->id = 0;
+    b->awaits_cut = false;
 }
 
 static bool is_scrub(const struct cuts *c, const struct backup *b)
@@ -157,6 +162,7 @@ enum status cuts_expect(struct cuts *c, uint64_t backup)
     }
     b->id = backup;
     b->heard_us = env_now_us(c->env);
+    b->awaited_since_us = b->awaits_cut ? b->awaited_since_us : b->heard_us;
     b->awaits_cut = true;
     return should_write_back(c, 2 * CUTS_BUFFERED_ROWS) ? STATUS_BUSY : STATUS_OK;
 }
@@ -165,6 +171,17 @@ bool cuts_are_awaited(const struct cuts *c, uint64_t within_ms)
 {
     for (const struct backup *b = c->backups; b < c->backups + CUTS_BACKUPS_MAX; b++) {
         if (b->id != 0 && b->awaits_cut && env_now_us(c->env) < b->heard_us + within_ms * MS_US) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool cuts_are_overdue(const struct cuts *c)
+{
+    for (const struct backup *b = c->backups; b < c->backups + CUTS_BACKUPS_MAX; b++) {
+        if (b->awaits_cut && env_now_us(c->env) - b->awaited_since_us > OVERDUE_MS * MS_US &&
+            !is_silent(c, b, ATTEMPT_MS_MAX)) {
             return true;
         }
     }

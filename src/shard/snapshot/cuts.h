@@ -47,6 +47,8 @@ bool cuts_keep(struct cuts *c, const struct cut_name *name);
 void cuts_end(struct cuts *c, uint64_t backup);
 /* Returns true if a backup that still lacks its cut has been announced within this time. */
 bool cuts_are_awaited(const struct cuts *c, uint64_t within_ms);
+/* Returns true while a backup has tried for seconds to get its cut. */
+bool cuts_are_overdue(const struct cuts *c);
 uint32_t cuts_count_frozen(const struct cuts *c);
 
 /* Announces the step of a scrub, and returns true once the node is ready for its cut. */

@@ -11,8 +11,9 @@
  *                 │                      │                  │ SET d is gathered
  *
  * A queued write delays later writes that share its order token or one of its keys. A queued read
- * delays later reads with its order token. Waiting scripts (script/keys.c) and a backup's cut
- * (cut_hold.c) delay writes too. After each change, all queued requests are judged again in order.
+ * delays later reads with its order token. Waiting scripts (script/keys.c), a backup's cut
+ * (cut_hold.c) and the proposal quota delay writes too. After each change, all queued
+ * requests are judged again in order.
  */
 #include "base/assert.h"
 #include "base/codec.h"
@@ -75,7 +76,7 @@ static bool may_hold_writes(const struct shard *s)
     const struct lock_queue *h = s->lock_queue;
     return h->is_inheriting || s->split.hold != SPLIT_HOLDS_NONE || h->tail_count > 0 ||
            h->write_count > 0 || h->reserved.names.count > 0 || script_keys_are_held(s) ||
-           s->cut->phase != CUT_NONE || shard_timer_runs(&s->cut->gate) ||
+           s->cut->phase != CUT_NONE || shard_timer_runs(&s->cut->gate) || quota_is_in_force(s) ||
            h->cooldown.databases != 0 || participant_prepared_count(s->state.participant) > 0;
 }
 
@@ -430,7 +431,7 @@ static bool must_wait(struct shard *s, const struct shard_request *r, const stru
 
 static bool is_held_up(struct shard *s, struct shard_request *r, const struct shard_command *c)
 {
-    bool waits = s->checks_locks && must_wait(s, r, c);
+    bool waits = s->checks_locks && (must_wait(s, r, c) || !quota_admit(s, c->command));
     r->write.is_yielding =
         !waits && (c->command->id == COMMAND_ID_DEL || c->command->id == COMMAND_ID_UNLINK) &&
         shard_deletion_yields(s, r);
