@@ -88,6 +88,8 @@ bool shard_note_writer(struct shard *s, const struct request_id *id);
 bool shard_may_pause(const struct shard *s);
 /* Returns true if the store must write back first, or if a reader must end. */
 bool shard_apply_is_held(const struct shard *s);
+/* Returns true while the next entry waits for the rows of all its commands. */
+bool shard_entry_awaits_rows(const struct shard *s);
 /* Returns NOT_CACHED if apply must wait for the store or a reader. replica_resume then follows. */
 MUST_CHECK enum status shard_await_room(struct shard *s);
 /* Works like shard_await_room, and also waits if this turn has nothing left for the shard. */

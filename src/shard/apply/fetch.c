@@ -183,9 +183,14 @@ static enum status prefetch_commands(struct shard *s,
     return status == STATUS_OK ? prefetch_gathered(&p) : status;
 }
 
+bool shard_entry_awaits_rows(const struct shard *s)
+{
+    return s->fetches->is_entry_running || s->fetches->ahead.awaited != NULL;
+}
+
 void shard_resume_apply(struct shard *s)
 {
-    if (!s->fetches->is_entry_running && s->fetches->ahead.awaited == NULL) {
+    if (!shard_entry_awaits_rows(s)) {
         replica_resume(s->replica);
     }
 }
@@ -231,7 +236,7 @@ enum status shard_prefetch_entry(struct shard *s,
     if (!store_may_miss(s->store)) {
         return STATUS_OK;
     }
-    if (s->fetches->is_entry_running || s->fetches->ahead.awaited != NULL) {
+    if (shard_entry_awaits_rows(s)) {
         reached("shard: entry behind a fetch of an older one");
         return STATUS_NOT_CACHED;
     }

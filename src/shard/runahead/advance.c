@@ -91,12 +91,14 @@ bool runahead_finds_free(struct shard *s, const struct shard_command *c)
 
 /*
  * Apply meets no coordination command meanwhile, or it would end the runahead, so the copy may take
- * several turns. It is not made for a backlog that has no data, which would only run twice.
+ * several turns. It is not made for a backlog that has no data, which would only run twice. But
+ * the first command of an entry also waits for the rows of the data behind it.
  */
 static bool take_lock_table(struct runahead *a)
 {
     struct shard *s = a->shard;
-    bool is_held = s->progress.task == NULL && shard_apply_is_held(s);
+    bool is_held =
+        s->progress.task == NULL && (shard_apply_is_held(s) || shard_entry_awaits_rows(s));
     if (a->data_index <= replica_applied(s->replica) && !is_held) {
         return false;
     }
