@@ -195,12 +195,18 @@ static uint64_t bytes_used(const struct sim_disk *d)
     return used;
 }
 
-uint64_t sim_disk_free(const struct sim_disk *d)
+uint64_t sim_disk_used(const struct sim_disk *d)
 {
     uint64_t used = d->others_bytes + bytes_used(d);
     for (const struct sim_disk *other = d->next; other != NULL && other != d; other = other->next) {
         used += bytes_used(other);
     }
+    return used;
+}
+
+uint64_t sim_disk_free(const struct sim_disk *d)
+{
+    uint64_t used = sim_disk_used(d);
     return d->capacity_bytes > used ? d->capacity_bytes - used : 0;
 }
 

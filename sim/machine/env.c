@@ -434,7 +434,7 @@ static void halt(struct env *env, const char *reason)
     sim_env_check_loop(e, "halt");
     world_trace(e->world, "%s halt %s", e->name, reason);
     (void)snprintf(e->halt_text, sizeof e->halt_text, "%s", reason);
-    if (!is_explained(e) && !is_farewell(e, reason)) {
+    if (!is_explained(e) && !is_farewell(e, reason) && !sim_env_joins_without_space(e, reason)) {
         world_fail(e->world, "%s halted: %s", e->name, reason);
     }
 }
@@ -746,6 +746,7 @@ void sim_env_boot(struct sim_env *e)
     }
     create_node(e, &options);
     plan_start_crash(e);
+    sim_env_fit_disk(e);
     bool had_space = sim_env_has_space_for_start(e);
     struct error error = {.text = ""};
     e->place = SIM_PLACE_START;

@@ -167,6 +167,19 @@ bool sim_env_is_spent(const struct sim_env *e)
            (node_is_spent(e->node) || (e->is_older && node_is_out_of_space(e->node)));
 }
 
+/*
+ * A power loss brings back removed files whose space the other program has taken, and a sync of the
+ * store takes more than is free. No real disk is overdrawn, so that a removal would free nothing.
+ */
+void sim_env_fit_disk(struct sim_env *e)
+{
+    uint64_t used = sim_disk_used(&e->disk);
+    uint64_t excess = used - MIN(used, e->disk.capacity_bytes);
+    if (excess > 0 && excess < e->disk.others_bytes) {
+        on_whole_host(e, set_others_bytes, e->disk.others_bytes - excess);
+    }
+}
+
 /* A volume may have grown since the file was made, which is then too short. */
 bool sim_env_has_space_for_start(const struct sim_env *e)
 {
@@ -367,4 +380,13 @@ void sim_env_wipe(struct sim_env *e)
     world_trace(e->world, "%s is emptied", e->name);
     sim_disk_wipe(&e->disk, e->root);
     e->is_wiped = true;
+}
+
+/* A node that joins ends its first start only once it is admitted, and has no files before. */
+bool sim_env_joins_without_space(const struct sim_env *e, const char *reason)
+{
+    return excuse_if(EXCUSE_START_WITHOUT_SPACE,
+                     e->is_up && e->number == 0 && e->disk.others_bytes > 0 &&
+                         !sim_env_has_space_for_start(e) &&
+                         strstr(reason, status_text(STATUS_NO_SPACE)) != NULL);
 }

@@ -78,6 +78,9 @@ bool sim_disk_takes_effect(struct sim_disk *d, enum sim_gate gate);
 void sim_disk_init(struct sim_disk *d, struct prng prng);
 void sim_disk_deinit(struct sim_disk *d);
 uint64_t sim_disk_free(const struct sim_disk *d);
+uint64_t sim_disk_used(const struct sim_disk *d);
+/* Takes from the other program what the disk holds beyond its capacity. */
+void sim_env_fit_disk(struct sim_env *e);
 /*
  * Flips one bit in a row or a file. With is_live it picks only data that the node certainly needs:
  * rows, and log batches that are proven synced. Returns false if there is no such place.
@@ -137,5 +140,6 @@ enum status sim_disk_dir_space(struct env *env,
                                const char *path,
                                uint64_t *out_free,
                                uint64_t *out_total);
+bool sim_env_joins_without_space(const struct sim_env *e, const char *reason);
 
 #endif
