@@ -136,6 +136,7 @@ static void delay_news(struct scenario *s, uint64_t us_max)
 /* The heir is the first to raise its term, and nobody has heard of that yet. */
 static void heir_turned(struct scenario *s, struct sim_env *e)
 {
+    s->has_handed_back = s->has_handed_back || (e == s->leader && group_at(e).is_transferring);
     if (s->phase != SCENARIO_HANDING_OVER || group_at(e).term <= s->term ||
         !group_at(s->leader).is_transferring) {
         return;
@@ -151,8 +152,8 @@ static void heir_turned(struct scenario *s, struct sim_env *e)
 
 static void watch_return(struct scenario *s)
 {
-    if (watch_leader(s->admin->watch, GROUP) != s->leader->index ||
-        group_at(s->leader).term != s->term) {
+    if (!s->has_handed_back && (watch_leader(s->admin->watch, GROUP) != s->leader->index ||
+                                group_at(s->leader).term != s->term)) {
         world_fail(s->admin->world, "%s has come back and deposed the leader", s->member->name);
     } else if (has_lasted(s, RETURN_US) && is_whole(s)) {
         delay_news(s, 0);
@@ -182,6 +183,7 @@ static void tick_heirs(struct scenario *s)
                watch_is_led(s->admin->watch)) {
         world_trace(s->admin->world, "%s is reconnected", s->member->name);
         note_leader(s);
+        s->has_handed_back = group_at(s->leader).is_transferring;
         delay_news(s, NEWS_US_MAX);
         each_link(s->member, NULL, sim_network_uncut);
         enter(s, SCENARIO_RETURNING);
@@ -241,6 +243,7 @@ static void learner_turned(struct scenario *s, struct sim_env *e)
     }
     if (s->phase == SCENARIO_PROMOTING && group.voters > VOTERS && s->rounds % 2 == 0) {
         s->learner = s->member;
+        s->promoted_index = group.last_index;
         enter(s, SCENARIO_DEMOTING);
     } else if (s->phase == SCENARIO_PROMOTING && group.voters > VOTERS) {
         depose(s, e);
@@ -259,7 +262,8 @@ static void check_nobody_else_heard(const struct scenario *s)
         const struct sim_env *e = n->machines[i];
         bool has_heard = s->deposed != NULL
                              ? e != s->deposed && group_at(e).voters > VOTERS
-                             : e != s->leader && e != s->learner && group_at(e).voters == voters;
+                             : e != s->leader && e != s->learner && group_at(e).voters == voters &&
+                                   group_at(e).last_index > s->promoted_index;
         if (has_heard) {
             world_fail(n->world, "%s has a change of members that was kept from it", e->name);
         }

@@ -40,6 +40,9 @@ struct scenario {
     struct sim_env *learner; /* the only one that hears the leader */
     struct sim_env *deposed; /* It alone has a promotion. */
     uint64_t term;
+    /* A node that lacks this entry has as few voters as after the demotion. */
+    uint64_t promoted_index;
+    bool has_handed_back; /* Since the heir's return, the leader has left of its own accord. */
 };
 
 void scenario_init(struct scenario *s,
