@@ -42,3 +42,25 @@ TEST(destroying_ends_a_paused_function_but_starts_none)
     fiber_destroy(c.fiber);
     CHECK_EQ(c.refused, 3);
 }
+
+TEST(a_reused_stack_forgets_how_its_last_function_ended)
+{
+    enum {
+        FIBERS = 200
+    };
+    for (unsigned round = 0; round < 3; round++) {
+        struct counter c[FIBERS] = {0};
+        for (unsigned i = 0; i < FIBERS; i++) {
+            c[i].fiber = fiber_create(pause_thrice, &c[i]);
+            CHECK(!fiber_resume(c[i].fiber));
+        }
+        for (unsigned i = 0; i < FIBERS; i++) {
+            unsigned granted = i % 2 * 3;
+            for (unsigned step = 0; step < granted; step++) {
+                CHECK_EQ(fiber_resume(c[i].fiber), step == 2);
+            }
+            fiber_destroy(c[i].fiber);
+            CHECK(c[i].granted == granted && c[i].refused == 3 - granted);
+        }
+    }
+}
