@@ -29,7 +29,7 @@ void readings_of_clients(struct readings *r)
 /* The row cache's hash table counts as overhead, as in Redis. */
 static uint64_t memory_of_tables(const struct node *node)
 {
-    return node->store.cache.index.bucket_count * sizeof(void *);
+    return node->store.cache.count * ROW_CACHE_BUCKET_BYTES;
 }
 
 /* Returns the memory of rows and engine blocks. */

@@ -1,15 +1,24 @@
 /*
- * The row cache is a hash table from row keys to blobs, bounded in bytes, with approximate LRU
- * eviction. A NULL value records that the row does not exist. It holds only clean rows, which the
- * engine has too. Only row_cache_trim evicts, never a put, so rows fetched during a turn stay until
- * the turn ends.
+ * The row cache is a hash table from row keys to blobs, bounded in bytes, which evicts by
+ * the CLOCK algorithm. A NULL value records that the row does not exist. It holds only clean rows,
+ * which the engine has too. Only row_cache_trim evicts, never a put, so rows fetched during a turn
+ * stay until the turn ends.
  */
 #ifndef STORE_ROW_CACHE_H
 #define STORE_ROW_CACHE_H
 
 #include "base/blob.h"
 #include "base/hash_index.h"
-#include "base/list.h"
+
+/* An index copies its buckets when they double, so a large cache has many small ones. */
+#define ROW_CACHE_PARTS 64u
+/* Each row counts so much for its index, which has three buckets for two rows. */
+#define ROW_CACHE_BUCKET_BYTES 12u
+
+struct row_cache_part {
+    struct hash_index index;
+    uint64_t count;
+};
 
 struct row_cache {
     uint64_t bytes; /* keys, values and overhead */
@@ -17,9 +26,12 @@ struct row_cache {
     uint64_t count;
     uint64_t seed; /* seed for omap_hash; set it while the cache is empty */
     /* private */
-    struct hash_index index;
-    struct list used; /* roughly most recently used first */
-    uint32_t places;  /* number of moves to the front of `used` */
+    struct row_cache_part parts[ROW_CACHE_PARTS];
+    uint32_t part_mask;
+    uint32_t arrivals;  /* rows that were ever added */
+    uint32_t hand_part; /* The next eviction looks at this bucket first. */
+    size_t hand_bucket;
+    struct buf dismissed; /* a list of keys */
 };
 
 void row_cache_init(struct row_cache *c, uint64_t bytes_max);
@@ -43,7 +55,7 @@ bool row_cache_dismiss(struct row_cache *c,
                        struct bytes key,
                        uint64_t hash,
                        struct blob **out_value);
-/* Evicts the dismissed rows, and the least recently used until bytes <= bytes_max. */
+/* Evicts the dismissed rows, and others that were not used of late until bytes <= bytes_max. */
 void row_cache_trim(struct row_cache *c);
 
 #endif

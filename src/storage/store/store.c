@@ -396,8 +396,7 @@ bool store_is_busy(const struct store *s)
 
 uint64_t store_memory(const struct store *s)
 {
-    return omap_memory(&s->active) + omap_memory(&s->writing_back) + s->cache.bytes +
-           s->cache.index.bucket_count * sizeof(void *);
+    return omap_memory(&s->active) + omap_memory(&s->writing_back) + s->cache.bytes;
 }
 
 uint64_t store_engine_memory(struct store *s)

@@ -58,31 +58,55 @@ TEST(a_dismissed_row_leaves_at_the_next_trim)
     row_cache_deinit(&c);
 }
 
-/* Rows leave only when trimmed, and the one used longest ago first. */
-TEST(least_recently_used_leaves_first)
+static unsigned count_kept(struct row_cache *c, unsigned from, unsigned to)
+{
+    unsigned kept = 0;
+    for (unsigned i = from; i < to; i++) {
+        kept += has(c, i);
+    }
+    return kept;
+}
+
+/* The second size has many indexes. Rows leave only when the cache is trimmed. */
+TEST(used_and_new_rows_stay_longest)
+{
+    for (uint64_t bytes_max = 0; bytes_max <= 1u << 30; bytes_max += 1u << 30) {
+        struct row_cache c;
+        row_cache_init(&c, bytes_max);
+        for (unsigned i = 0; i < 1000; i++) {
+            put(&c, i, 100);
+        }
+        CHECK_EQ(c.count, 1000u);
+        CHECK_EQ(count_kept(&c, 0, 100), 100u);
+        put(&c, 100, 100);
+        c.bytes_max = c.bytes / 2;
+        row_cache_trim(&c);
+        CHECK_EQ(c.count, 500u);
+        CHECK_EQ(count_kept(&c, 0, 101), 101u);
+        CHECK_EQ(count_kept(&c, 950, 1000), 50u);
+        c.bytes_max = 0;
+        row_cache_trim(&c);
+        CHECK_EQ(c.count, 0u);
+        CHECK_EQ(c.bytes, 0u);
+        row_cache_deinit(&c);
+    }
+}
+
+TEST(a_flood_of_rows_that_are_read_once_leaves_the_busy_ones)
 {
     struct row_cache c;
     row_cache_init(&c, 0);
     for (unsigned i = 0; i < 1000; i++) {
         put(&c, i, 100);
     }
-    CHECK_EQ(c.count, 1000u);
-    CHECK(has(&c, 0));
-    put(&c, 1, 100);
-    c.bytes_max = c.bytes / 2;
-    row_cache_trim(&c);
-    CHECK(c.bytes <= c.bytes_max);
-    CHECK_EQ(c.count, 500u);
-    CHECK(has(&c, 0));
-    CHECK(has(&c, 1));
-    CHECK(!has(&c, 2));
-    CHECK(!has(&c, 501));
-    CHECK(has(&c, 502));
-    CHECK(has(&c, 999));
-    c.bytes_max = 0;
-    row_cache_trim(&c);
-    CHECK_EQ(c.count, 0u);
-    CHECK_EQ(c.bytes, 0u);
+    c.bytes_max = c.bytes;
+    for (unsigned i = 1000; i < 11000; i++) {
+        CHECK(i % 100 != 0 || count_kept(&c, 0, 300) == 300);
+        put(&c, i, 100);
+        CHECK(has(&c, i));
+        row_cache_trim(&c);
+    }
+    CHECK(count_kept(&c, 300, 1000) < 10);
     row_cache_deinit(&c);
 }
 
@@ -93,13 +117,10 @@ TEST(an_eviction_spares_a_bounded_number_of_rows)
     for (unsigned i = 0; i < 1000; i++) {
         put(&c, i, 100);
     }
-    for (unsigned i = 0; i < 1000; i++) {
-        CHECK(has(&c, i));
-    }
+    CHECK_EQ(count_kept(&c, 0, 1000), 1000u);
     c.bytes_max = c.bytes - 1;
     row_cache_trim(&c);
-    for (unsigned i = 0; i < 1000; i++) {
-        CHECK(has(&c, i) == (i != 64));
-    }
+    CHECK_EQ(c.count, 999u);
+    CHECK(c.hand_bucket > 50 && c.hand_bucket < 200);
     row_cache_deinit(&c);
 }
