@@ -13,6 +13,7 @@ adapter_uv_sources = files(
     'uv_net.c',
     'uv_shared.c',
   'uv_unix.c',
+    'uv_tables.c',
     'uv_work.c',
     'uv_yield.c',
 )

@@ -90,4 +90,6 @@ void uv_env_destroy(struct uv_env *env);
 /* Raises the limit of open files and returns how many connections it leaves room for. */
 unsigned uv_raise_file_limit(void);
 
+extern const struct table_files uv_table_files;
+
 #endif

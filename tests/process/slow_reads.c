@@ -2,10 +2,12 @@
  * Preloaded into a node (LD_PRELOAD): while the file that SLOW_READS names exists, a read of a
  * table of its store appends one byte to that file and waits until the file is deleted. So a test
  * can count the reads that wait, and rename the file to let only later reads pass. The log and
- * RocksDB's own threads never wait. With SLOW_READS_US, a read only waits that long.
+ * RocksDB's own threads never wait. With SLOW_READS_US, a read only waits that long. The page
+ * cache seems to have nothing.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,6 +15,7 @@
 #include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/types.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #define POLL_US 10000
@@ -68,4 +71,13 @@ ssize_t pread64(int fd, void *data, size_t size, off64_t offset)
 ssize_t pread(int fd, void *data, size_t size, off_t offset)
 {
     return pread64(fd, data, size, offset);
+}
+
+ssize_t preadv64v2(int fd, const struct iovec *parts, int count, off64_t offset, int flags)
+{
+    if ((flags & RWF_NOWAIT) != 0) {
+        errno = EAGAIN;
+        return -1;
+    }
+    return count > 0 ? pread64(fd, parts->iov_base, parts->iov_len, offset) : 0;
 }

@@ -218,6 +218,7 @@ struct env_ops {
     void (*file_close)(struct env *env, struct env_file *file);
     enum status (*file_rename)(struct env *env, const char *from, const char *to);
     enum status (*file_remove)(struct env *env, const char *path);
+    const struct table_files *table_files; /* NULL where no RocksDB runs */
     enum status (*dir_space)(struct env *env,
                              const char *path,
                              uint64_t *out_free,

@@ -195,6 +195,12 @@ bool row_key_is_looked_up(struct bytes row_key)
     return kind == ROW_KIND_OBJECT || kind == ROW_KIND_PAGE || kind == ROW_KIND_CHORE;
 }
 
+bool row_key_is_page(struct bytes row_key)
+{
+    return row_key.size > ROW_GENERATION_BYTES &&
+           row_key.data[ROW_GENERATION_BYTES] == ROW_KIND_PAGE;
+}
+
 void row_key_append_page(struct buf *out,
                          const struct keyspace *space,
                          const struct page_name *name)

@@ -87,6 +87,7 @@ MUST_CHECK enum status row_key_decode(struct bytes row_key,
                                       struct buf *out_key);
 /* Returns true for the kinds of rows that are read by their key, not by a seek. */
 bool row_key_is_looked_up(struct bytes row_key);
+bool row_key_is_page(struct bytes row_key);
 uint32_t row_key_hash(struct bytes key);
 
 /* The place of a key is its slot and its hash in one number, which sorts like the object rows. */

@@ -178,8 +178,10 @@ static enum status add_survivor(struct job *j, struct rescue *r, const char *dir
     struct store_engine *engine = NULL;
     struct store_rocks_options options = {
         .dir = mirror,
-        .cache_bytes = RESCUE_CACHE_BYTES,
+        .cache_bytes = RESCUE_CACHE_BYTES / 2,
+        .memtable_bytes = RESCUE_CACHE_BYTES / 2 / STORE_MEMTABLES,
         .open_files = STORE_FILES_MIN + STORE_FILES_MAX / j->options.data.count,
+        .table_files = &uv_table_files,
         .is_temporary = true,
         .data_key = secret.bytes.size > 0 ? &key : NULL,
     };

@@ -61,6 +61,8 @@ struct store_engine_ops {
      * caller owns the new reference in *out_value.
      */
     enum status (*get)(struct store_engine *e, struct bytes key, struct blob **out_value);
+    /* Loop: works like get, but also reads what the kernel has cached. This may be NULL. */
+    enum status (*try_read)(struct store_engine *e, struct bytes key, struct blob **out_value);
     /* Loop: finds the first row with key >= from without I/O, and appends its key to out_key. */
     enum status (*seek)(struct store_engine *e,
                         struct bytes from,
@@ -169,19 +171,26 @@ void store_engine_mem_miss(struct store_engine *e, uint64_t seed, unsigned per_m
 #define STORE_FILES_MIN 32u
 #define STORE_FILES_MAX 512u
 
+/* The engine takes so many times the memory of one memtable, with the buffers of compactions. */
+#define STORE_MEMTABLES 4u
+#define STORE_MEMTABLE_BYTES_MAX (64u * MIB)
+
 struct cipher_key;
+struct table_files;
 
 struct store_rocks_options {
-    const char *dir;        /* created if missing; its parent exists */
-    uint64_t cache_bytes;   /* for data, index and filter blocks, and for memtables */
-    uint64_t spare_bytes;   /* It may borrow this much more, if filters and indexes need it. */
-    uint64_t cold_bytes;    /* A larger store packs its last level with Zstandard. */
-    uint64_t table_bytes;   /* size of a compacted table; 0: derived from room_bytes */
-    uint64_t room_bytes;    /* free space that a compaction should fit into; 0: no limit */
-    uint64_t flushed_bytes; /* A larger batch is flushed before its write returns; 0: none is. */
+    const char *dir;         /* created if missing; its parent exists */
+    uint64_t cache_bytes;    /* for blocks, mostly those of filters and indexes */
+    uint64_t memtable_bytes; /* of one; see STORE_MEMTABLES */
+    uint64_t spare_bytes;    /* It may borrow this much more, if filters and indexes need it. */
+    uint64_t cold_bytes;     /* A larger store packs its last level with Zstandard. */
+    uint64_t table_bytes;    /* size of a compacted table; 0: derived from room_bytes */
+    uint64_t room_bytes;     /* free space that a compaction should fit into; 0: no limit */
+    uint64_t flushed_bytes;  /* A larger batch is flushed before its write returns; 0: none is. */
     /* This many tables stay open, plus a few during compaction. 0 means STORE_FILES_MAX. */
     uint32_t open_files;
     bool is_temporary; /* The store is read once and discarded, so no table is ever rewritten. */
+    const struct table_files *table_files;
     const struct cipher_key *data_key; /* It is copied. NULL leaves the files plain. */
 };
 

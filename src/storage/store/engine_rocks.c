@@ -13,6 +13,7 @@
 #include "base/yield.h"
 #include "storage/store/engine_rocks_flush.h"
 #include "storage/store/engine_rocks_internal.h"
+#include "storage/store/engine_rocks_tables.h"
 
 /* A full disk is recognised by this strerror text inside RocksDB's message. */
 #define NO_SPACE_TEXT "No space left on device"
@@ -20,10 +21,7 @@
 #define READ_TIER_MEMORY 1
 /* RocksDB 7.8 ignores that tier for partitions of an index, but reads no file after a deadline. */
 #define DEADLINE_PAST_US 1u
-/*
- * Neighbours in a block have unrelated keys, and the row cache keeps the one that was wanted. So
- * beyond the cache only one in so many reads fills it, which is enough for filters and indexes.
- */
+/* If filters and indexes exceed the block cache, only one in so many that are read enters it. */
 #define FILL_EVERY 8u
 /*
  * A worker repeats the search that has failed on the loop. So while more than a quarter of those
@@ -105,6 +103,7 @@ static void count_nothing(void)
 static enum status get(struct engine_rocks *e,
                        const rocksdb_readoptions_t *options,
                        struct bytes key,
+                       struct table_reads *reads,
                        struct blob **out_value)
 {
     if (key.size == 0) {
@@ -112,20 +111,39 @@ static enum status get(struct engine_rocks *e,
     }
     count_nothing();
     char *failure = NULL;
+    table_reads_begin(reads);
     rocksdb_pinnableslice_t *slice =
         rocksdb_get_pinned(e->db, options, chars(key), key.size, &failure);
+    table_reads_end(reads);
+    if (reads->was_refused) {
+        rocksdb_pinnableslice_destroy(slice);
+        rocksdb_free(failure);
+        return STATUS_NOT_CACHED;
+    }
     if (slice == NULL) {
         enum status status = rocks_settle(e, failure);
         return status == STATUS_OK ? STATUS_NOT_FOUND : status;
     }
     size_t size = 0;
     const char *data = rocksdb_pinnableslice_value(slice, &size);
-    bool is_taken = options != e->read_memory || size <= STORE_GET_BYTES_MAX;
+    bool is_taken = !reads->must_not_wait || size <= STORE_GET_BYTES_MAX;
     if (is_taken) {
         *out_value = blob_copy(bytes_of(data, size));
     }
     rocksdb_pinnableslice_destroy(slice);
     return is_taken ? STATUS_OK : STATUS_NOT_CACHED;
+}
+
+static bool is_worth_trying(struct rocks_tries *t)
+{
+    return t->misses <= MISSES_MAX / 2 || ++t->skipped % TRY_EVERY == 0;
+}
+
+static enum status note_try(struct rocks_tries *t, enum status s)
+{
+    t->misses =
+        s == STATUS_NOT_CACHED ? MIN(t->misses + MISS_WEIGHT, MISSES_MAX) : MAX(t->misses, 1) - 1;
+    return s;
 }
 
 /*
@@ -137,12 +155,11 @@ static enum status rocks_get(struct store_engine *base, struct bytes key, struct
 {
     struct engine_rocks *e = rocks_of(base);
     struct blob *value = NULL;
-    if (e->misses > MISSES_MAX / 2 && ++e->skipped % TRY_EVERY != 0) {
+    struct table_reads reads = {.must_not_wait = true};
+    if (!is_worth_trying(&e->in_memory)) {
         return STATUS_NOT_CACHED;
     }
-    enum status s = get(e, e->read_memory, key, &value);
-    e->misses =
-        s == STATUS_NOT_CACHED ? MIN(e->misses + MISS_WEIGHT, MISSES_MAX) : MAX(e->misses, 1) - 1;
+    enum status s = note_try(&e->in_memory, get(e, e->read_memory, key, &reads, &value));
     if (s != STATUS_OK) {
         return s;
     }
@@ -155,19 +172,52 @@ static enum status rocks_get(struct store_engine *base, struct bytes key, struct
     return STATUS_OK;
 }
 
-static enum status rocks_read(struct store_engine *base, struct bytes key, struct blob **out_value)
+/*
+ * Neighbours in a block have unrelated keys, and the row cache keeps the one that was wanted. So
+ * the block cache is for filters and indexes. A lookup fills it with all its blocks or with none,
+ * so one that has read more than its row is repeated, this time from the page cache.
+ */
+static enum status look_up(struct engine_rocks *e,
+                           struct bytes key,
+                           bool must_not_wait,
+                           struct blob **out_value)
+{
+    static _Thread_local unsigned lacking;
+    struct table_reads reads = {.must_not_wait = must_not_wait};
+    enum status s = get(e, e->read_once, key, &reads, out_value);
+    bool lacks = s == STATUS_OK ? reads.count > 1 && (*out_value)->size <= STORE_GET_BYTES_MAX
+                                : reads.count > 0 && s == STATUS_NOT_FOUND;
+    if (lacks && (!atomic_load(&e->exceeds_cache) || lacking++ % FILL_EVERY == 0)) {
+        struct blob *again = NULL;
+        reads = (struct table_reads){.must_not_wait = must_not_wait};
+        (void)get(e, e->read_all, key, &reads, &again);
+        blob_unref(again);
+    }
+    return s;
+}
+
+/* Zstandard can pack a value of any size into a small block, so a cold store is left to workers. */
+static enum status rocks_try_read(struct store_engine *base,
+                                  struct bytes key,
+                                  struct blob **out_value)
 {
     struct engine_rocks *e = rocks_of(base);
-    static _Thread_local unsigned reads;
-    bool fills = !atomic_load(&e->exceeds_cache) || reads++ % FILL_EVERY == 0;
-    return get(e, fills ? e->read_all : e->read_once, key, out_value);
+    if (e->growth.is_cold || table_reads_are_opening() || !is_worth_trying(&e->in_page_cache)) {
+        return rocks_get(base, key, out_value);
+    }
+    return note_try(&e->in_page_cache, look_up(e, key, true, out_value));
+}
+
+static enum status rocks_read(struct store_engine *base, struct bytes key, struct blob **out_value)
+{
+    return look_up(rocks_of(base), key, false, out_value);
 }
 
 static enum status rocks_read_once(struct store_engine *base,
                                    struct bytes key,
                                    struct blob **out_value)
 {
-    return get(rocks_of(base), rocks_of(base)->read_once, key, out_value);
+    return get(rocks_of(base), rocks_of(base)->read_once, key, &(struct table_reads){0}, out_value);
 }
 
 static enum status iterator_status(struct engine_rocks *e, const rocksdb_iterator_t *it)
@@ -333,7 +383,7 @@ static enum status reader_take(struct range_reader *r,
         return STATUS_OK;
     }
     struct blob *value = NULL;
-    enum status status = get(e, r->options, key, &value);
+    enum status status = get(e, r->options, key, &(struct table_reads){0}, &value);
     if (status == STATUS_OK) {
         reached("store: an iterator has passed over a row");
         omap_put(out_rows, key, value);
@@ -360,7 +410,7 @@ static enum status read_one_key(struct engine_rocks *e,
     struct blob *value = NULL;
     rocksdb_readoptions_t *options = range_options(snapshot_of(scan->snapshot), scan);
     rocksdb_readoptions_set_fill_cache(options, 1);
-    enum status status = get(e, options, scan->from, &value);
+    enum status status = get(e, options, scan->from, &(struct table_reads){0}, &value);
     rocksdb_readoptions_destroy(options);
     if (status == STATUS_OK) {
         omap_put(out_rows, scan->from, value);
@@ -381,6 +431,8 @@ static enum status rocks_read_range(struct store_engine *base,
     const rocksdb_snapshot_t *now = scan->snapshot == NULL ? rocksdb_create_snapshot(e->db) : NULL;
     enum status status = STATUS_OK;
     count_nothing();
+    struct table_reads reads = {0};
+    table_reads_begin(&reads);
     struct range_reader *r = reader_start(e, now != NULL ? now : snapshot_of(scan->snapshot), scan);
     struct store_keys_cursor hidden = {.keys = scan->hidden};
     bool is_far = false;
@@ -405,6 +457,7 @@ static enum status rocks_read_range(struct store_engine *base,
             rocksdb_iter_next(r->all);
         }
     }
+    table_reads_end(&reads);
     *out_is_end = rocksdb_iter_valid(r->all) == 0;
     if (status == STATUS_OK && *out_is_end) {
         status = iterator_status(e, r->all);
@@ -594,6 +647,7 @@ static void rocks_destroy(struct store_engine *base)
 static const struct store_engine_ops rocks_ops = {
     .may_miss = true,
     .get = rocks_get,
+    .try_read = rocks_try_read,
     .seek = rocks_seek,
     .read = rocks_read,
     .read_once = rocks_read_once,
@@ -633,7 +687,9 @@ enum status store_engine_rocks_create(const struct store_rocks_options *options,
     if (options->data_key != NULL) {
         e->data_key = *options->data_key;
     }
-    rocks_files_init(e->options, options->data_key != NULL ? &e->data_key : NULL);
+    const struct cipher_key *key = options->data_key != NULL ? &e->data_key : NULL;
+    ensure(options->table_files != NULL);
+    rocks_files_init(e->options, options->table_files, key);
     char *failure = NULL;
     e->db = rocksdb_open(e->options, options->dir, &failure);
     if (failure == NULL && !options->is_temporary) {

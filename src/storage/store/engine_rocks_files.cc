@@ -1,12 +1,14 @@
 /*
- * RocksDB's file system has two layers of ours. The lower one handles quotas and removals. The
- * upper one, which only an encrypted store has, connects RocksDB with file_cipher.c.
+ * Above engine_rocks_tables.cc, RocksDB's file system has two layers of ours. The lower one handles
+ * quotas and removals. The upper one, which only an encrypted store has, connects RocksDB with
+ * file_cipher.c.
  */
 #include <rocksdb/env_encryption.h>
 
 extern "C" {
 #include "base/yield.h"
 #include "storage/store/engine_rocks_files.h"
+#include "storage/store/engine_rocks_tables.h"
 #include "storage/store/file_cipher.h"
 }
 
@@ -235,13 +237,16 @@ Env *&env_of(rocksdb_options_t *options)
 } // namespace
 // NOLINTEND(readability-named-parameter)
 
-void rocks_files_init(rocksdb_options_t *options, const cipher_key *data_key)
+void rocks_files_init(rocksdb_options_t *options,
+                      const table_files *tables,
+                      const cipher_key *data_key)
 {
     /* RocksDB does not promise that the options of its C interface begin with those of C++. */
     if (env_of(options) != Env::Default()) {
         std::terminate();
     }
-    std::shared_ptr<FileSystem> files = std::make_shared<DiskFiles>(FileSystem::Default());
+    std::shared_ptr<FileSystem> files = std::make_shared<DiskFiles>(
+        tables != nullptr ? table_files_create(tables) : FileSystem::Default());
     if (data_key != nullptr) {
         auto provider = std::make_shared<Provider>();
         provider->data_key = data_key;

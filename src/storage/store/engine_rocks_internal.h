@@ -20,7 +20,13 @@ struct rocks_growth {
     uint64_t flushed_bytes;
     uint64_t table_bytes;
     uint64_t table_bytes_max;
-    bool is_cold;
+    _Atomic bool is_cold;
+};
+
+/* This tells whether the loop's reads from some place succeed. */
+struct rocks_tries {
+    unsigned misses;  /* It rises with reads that would wait, and falls with the others. */
+    unsigned skipped; /* reads that were not tried */
 };
 
 struct engine_rocks {
@@ -29,14 +35,14 @@ struct engine_rocks {
     rocksdb_options_t *options;
     struct cipher_key data_key;
     rocksdb_cache_t *cache;
-    _Atomic bool exceeds_cache;         /* The tables are larger than that. */
+    _Atomic bool exceeds_cache;         /* Filters and indexes are larger than that. */
     rocksdb_readoptions_t *read_memory; /* for the loop */
     rocksdb_readoptions_t *read_all;    /* for workers */
     rocksdb_readoptions_t *read_once;   /* for workers, past the block cache */
     rocksdb_writeoptions_t *write;
     rocksdb_flushoptions_t *flush;
-    unsigned misses;  /* Loop: this rises with reads that need I/O, and falls with the others. */
-    unsigned skipped; /* Loop: reads that were not tried */
+    struct rocks_tries in_memory;
+    struct rocks_tries in_page_cache;
     _Atomic int failure_state;
     char failure[FAILURE_BYTES]; /* the first final failure; constant after FAILURE_SET */
     /* These are the latest ranges given to rocks_compact. A thread takes them out to use them. */

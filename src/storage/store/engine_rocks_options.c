@@ -6,14 +6,14 @@
 #include "base/assert.h"
 #include "storage/store/engine_rocks_internal.h"
 
-#define CACHE_BYTES_MIN (4u * MIB)
+#define CACHE_BYTES_MIN (2u * MIB)
 #define CACHE_PART_BYTES (16u * MIB)
 #define CACHE_PART_BITS_MAX 6
 #define BLOCK_BYTES (4u * KIB)
 #define TABLE_FORMAT 5
 /* These give 0.4 % of false matches, each of which costs the read of a block. */
 #define BLOOM_BITS_PER_KEY 12.0
-/* These estimate the memory for filters and indexes, with some room for blocks of data. */
+/* These estimate the memory for filters and indexes, with a third to spare. */
 #define FILTER_BYTES_PER_ROW 3u
 #define INDEX_PART 128u
 /* Only one in so many keys of an index is written in full, which halves its size. */
@@ -31,16 +31,12 @@
 #define LEVEL_0_TABLES_STOP 96
 /* On blocks of BLOCK_BYTES, higher levels of Zstandard mostly cost time. */
 #define ZSTD_LEVEL 1
-#define MEMTABLES_MAX 3
-/* The active memtable gets 1/MEMTABLE_SHARE of the engine's memory. */
-#define MEMTABLE_SHARE 8u
 /*
  * A memtable grows in this many blocks. Those of a large one are then mapped singly and go back to
  * the system after its flush, whereas RocksDB's blocks of 1 MiB would leave holes between others.
  */
 #define MEMTABLE_BLOCKS 8u
 #define MEMTABLE_BYTES_MIN (1u * MIB)
-#define MEMTABLE_BYTES_MAX (64u * MIB)
 /* Tables are sized so that about this many fit into room_bytes, up to RocksDB's default size. */
 #define ROOM_TABLES 16u
 #define TABLE_BYTES_MIN (1u * MIB)
@@ -126,7 +122,7 @@ static void set_tables(rocksdb_options_t *options, rocksdb_cache_t *cache)
  *
  * On a large disk such a step may take many seconds. A second compaction then merges the tables
  * that arrive in level 0, and more of them may wait than by default. Once RocksDB delays writes, a
- * write-back soon takes longer than clients wait.
+ * write-back soon takes longer than clients wait. There is also room to pack only the last level.
  *
  * Returns the size of the largest table.
  */
@@ -138,6 +134,7 @@ static uint64_t set_steps(rocksdb_options_t *options, uint64_t room_bytes)
         rocksdb_options_set_max_compaction_bytes(options, ROOM_TABLES / 2 * table);
         return table;
     }
+    rocksdb_options_set_compression(options, rocksdb_no_compression);
     rocksdb_options_set_max_background_jobs(options, BACKGROUND_JOBS + 1);
     rocksdb_options_set_max_compaction_bytes(options, COMPACTION_BYTES_MAX);
     rocksdb_options_set_level0_file_num_compaction_trigger(options, LEVEL_0_TABLES);
@@ -162,22 +159,16 @@ static void set_levels(struct engine_rocks *e, const struct store_rocks_options 
                                               MIN(memtable / READ_AHEAD_PART, READ_AHEAD_BYTES));
 }
 
-/* Returns what is left for the block cache. */
-static uint64_t set_memtables(rocksdb_options_t *options, uint64_t cache_bytes, uint64_t room_bytes)
+static void set_memtables(rocksdb_options_t *options, uint64_t memtable, uint64_t room_bytes)
 {
-    uint64_t bytes = MAX(cache_bytes, CACHE_BYTES_MIN);
-    uint64_t memtable = bytes / MEMTABLE_SHARE;
     uint64_t most = room_bytes / ROOM_TABLES;
     memtable = room_bytes > 0 && memtable > most ? most : memtable;
     memtable = MAX(memtable, MEMTABLE_BYTES_MIN);
-    memtable = MIN(memtable, MEMTABLE_BYTES_MAX);
     rocksdb_options_set_write_buffer_size(options, (size_t)memtable);
     rocksdb_options_set_arena_block_size(options, (size_t)memtable / MEMTABLE_BLOCKS);
-    rocksdb_options_set_max_write_buffer_number(options, MEMTABLES_MAX);
+    rocksdb_options_set_max_write_buffer_number(options, STORE_MEMTABLES - 1);
     rocksdb_options_set_memtable_prefix_bloom_size_ratio(options, MEMTABLE_FILTER_RATIO);
     rocksdb_options_set_memtable_whole_key_filtering(options, 1);
-    /* Compactions read ahead about as much as a memtable holds. */
-    return MAX(bytes - (MEMTABLES_MAX + 1) * memtable, bytes / 2);
 }
 
 void rocks_options_init(struct engine_rocks *e, const struct store_rocks_options *from)
@@ -200,14 +191,14 @@ void rocks_options_init(struct engine_rocks *e, const struct store_rocks_options
     rocksdb_options_set_stats_dump_period_sec(options, 0);
     rocksdb_options_set_stats_persist_period_sec(options, 0);
     rocksdb_options_set_avoid_unnecessary_blocking_io(options, 1);
+    set_memtables(options, from->memtable_bytes, from->room_bytes);
     e->options = options;
     e->growth = (struct rocks_growth){
-        .cache_bytes = set_memtables(options, from->cache_bytes, from->room_bytes),
+        .cache_bytes = MAX(from->cache_bytes, CACHE_BYTES_MIN),
         .spare_bytes = from->spare_bytes,
         .cold_bytes = from->cold_bytes,
-        .flushed_bytes = from->flushed_bytes > 0
-                             ? MAX(from->flushed_bytes, from->cache_bytes / MEMTABLE_SHARE)
-                             : UINT64_MAX,
+        .flushed_bytes =
+            from->flushed_bytes > 0 ? MAX(from->flushed_bytes, from->memtable_bytes) : UINT64_MAX,
     };
     e->cache = cache_create(e->growth.cache_bytes);
     set_tables(options, e->cache);
@@ -233,7 +224,7 @@ static void adapt_cache(struct engine_rocks *e, uint64_t disk_bytes)
     if (atomic_exchange(&e->base.borrowed_bytes, borrowed) != borrowed) {
         rocksdb_cache_set_capacity(e->cache, (size_t)(g->cache_bytes + borrowed));
     }
-    atomic_store(&e->exceeds_cache, disk_bytes > g->cache_bytes);
+    atomic_store(&e->exceeds_cache, wanted / 3 * 2 > g->cache_bytes + borrowed);
 }
 
 void rocks_adapt(struct engine_rocks *e)

@@ -201,11 +201,25 @@ static enum status answer(struct blob *value, struct blob **out_value)
     return STATUS_OK;
 }
 
+static enum status get_without_waiting(struct store *s, struct bytes key, struct blob **out_value)
+{
+    const struct store_engine_ops *ops = s->engine->ops;
+    if (ops->try_read == NULL || s->turn_read_us >= STORE_TURN_READ_US ||
+        s->options.is_read_on_loop == NULL || !s->options.is_read_on_loop(key)) {
+        return ops->get(s->engine, key, out_value);
+    }
+    uint64_t began_us = env_now_us(s->env);
+    enum status status = ops->try_read(s->engine, key, out_value);
+    s->turn_read_us += env_now_us(s->env) - began_us;
+    s->stats.fetches += status == STATUS_OK ? 1 : 0;
+    return status;
+}
+
 /* Reads from the engine's memory (before store_ready also from disk) and caches the result. */
 static enum status get_behind(struct store *s, struct bytes key, struct blob **out_value)
 {
     struct blob *value = NULL;
-    enum status status = s->engine->ops->get(s->engine, key, &value);
+    enum status status = get_without_waiting(s, key, &value);
     if (status == STATUS_NOT_CACHED && s->is_starting) {
         status = s->engine->ops->read(s->engine, key, &value);
     }
@@ -392,6 +406,12 @@ bool store_is_busy(const struct store *s)
     bool is_sync_running = s->is_syncing && !s->is_sync_waiting && !s->is_sync_write_back;
     return is_write_back_running || is_sync_running || s->is_compacting || s->jobs > 0 ||
            !list_is_empty(&s->read_jobs);
+}
+
+/* The bound varies with the write buffer. */
+bool store_is_cache_full(const struct store *s)
+{
+    return s->cache.bytes > s->cache.bytes_max / 4 * 3;
 }
 
 uint64_t store_memory(const struct store *s)

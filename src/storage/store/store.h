@@ -36,6 +36,8 @@
 #define STORE_WRITE_BACK_BYTES_MIN (1u * MIB)
 #define STORE_WRITE_BACK_ROW_BYTES 256u
 #define STORE_CACHE_BYTES_DEFAULT (64u * MIB)
+/* In one turn, the loop reads from the page cache for this long. Workers get the other rows. */
+#define STORE_TURN_READ_US 500u
 #define STORE_PREFETCH_MAX 32u
 /* Applying should stop once this much was written in one turn, or sits in the write buffer. */
 #define STORE_TURN_BYTES_MAX LIMIT_VALUE_BYTES
@@ -76,6 +78,8 @@ struct store_options {
     /* Returns true for keys that store_get may be called with. Other rows are kept out of the row
      * cache. NULL means all keys. */
     bool (*is_read)(struct bytes key);
+    /* Returns true for rows that the loop reads from the kernel's page cache itself. NULL: none. */
+    bool (*is_read_on_loop)(struct bytes key);
     /*
      * This optional callback runs right before the write buffer is frozen for a write-back; the
      * owner should store_put the rows that describe its state. If is_sync, a sync begins with this
@@ -98,7 +102,7 @@ struct store_stats {
     uint64_t written_back_rows;
     uint64_t syncs;
     uint64_t refusals; /* writes and syncs that found no space; store_compact must follow them */
-    uint64_t fetches;  /* rows read by workers */
+    uint64_t fetches;  /* rows read by workers, or from the page cache */
     uint64_t cache_hits;
     uint64_t cache_misses;
 };
@@ -135,6 +139,7 @@ struct store {
     struct buf key;                /* scratch buffer */
     struct buf needed;             /* key at which the last seek returned NOT_CACHED */
     uint64_t turn_bytes;           /* value bytes put in this turn */
+    uint64_t turn_read_us;         /* spent on reads from the page cache in this turn */
     bool has_cache;                /* The engine may return NOT_CACHED. */
     bool is_starting;              /* Reads may block, as no client is served yet. */
     bool is_judging;               /* Seeks use only `seen`, to test whether a fetch read enough. */
@@ -365,6 +370,7 @@ void store_count_as_one(struct store *s, uint64_t rows, uint64_t bytes);
 void store_stop_fetching(struct store *s);
 /* Returns true while any job of the store is running. */
 bool store_is_busy(const struct store *s);
+bool store_is_cache_full(const struct store *s);
 /* Returns the bytes used by the write buffer and the row cache. */
 uint64_t store_memory(const struct store *s);
 /* Returns the bytes that the engine uses in addition, for blocks and memtables. */

@@ -152,7 +152,7 @@ static void retire(struct store *s, uint64_t rows_max)
 /* Releases the rows that callers could borrow during this turn. */
 static void end_turn(struct store *s)
 {
-    s->turn_bytes = 0;
+    s->turn_bytes = s->turn_read_us = 0;
     store_seen_destroy_all(&s->seen);
     omap_deinit(&s->pinned);
     if (!s->is_writing_back) {

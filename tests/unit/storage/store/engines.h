@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "adapters/uv/uv_tables.c" // NOLINT(bugprone-suspicious-include): no test links libuv.
 #include "base/assert.h"
 #include "base/prng.h"
 #include "harness.h"
@@ -116,7 +117,10 @@ static inline enum status place_try_open(struct place *p, struct store_engine **
 {
     if (p->kind == ENGINE_ROCKS) {
         struct store_rocks_options options = {.dir = p->dir,
-                                              .cache_bytes = p->cache_bytes,
+                                              .table_files = &uv_table_files,
+                                              .cache_bytes = p->cache_bytes / 2,
+                                              .memtable_bytes =
+                                                  p->cache_bytes / 2 / STORE_MEMTABLES,
                                               .table_bytes = p->table_bytes,
                                               .room_bytes = p->room_bytes,
                                               .data_key = p->data_key};

@@ -267,6 +267,7 @@ TEST(an_unknown_format_may_be_that_of_a_newer_rocksdb)
         file_flip(tables.all[i].path, tables.all[i].size - FORMAT_FROM_END);
     }
     struct store_rocks_options options = {.dir = b.place.dir,
+                                          .table_files = &uv_table_files,
                                           .cache_bytes = b.place.cache_bytes,
                                           .data_key = b.place.data_key};
     CHECK_EQ(store_engine_rocks_create(&options, &engine, &error), STATUS_CORRUPT);
