@@ -452,6 +452,7 @@ TITLES = {
     WaitingRedis.name: "Redis with WAIT",
     Etcd.name: "etcd",
     Kvrocks.name: "Kvrocks",
+    "kvrocks-sync": "a Kvrocks that syncs",
     "zookeeper": "ZooKeeper",
     "sync": "4 KiB and fdatasync",
 }

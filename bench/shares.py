@@ -43,15 +43,20 @@ class Traffic(NamedTuple):
     is_by_key: bool = False
 
 
+def cgroup_path(controller: str, name: str) -> tuple[Path, bool]:
+    """Returns a place below our own cgroup, whose limits thus stay in force, and if it is of v1."""
+    lines = [line.split(":", 2) for line in Path("/proc/self/cgroup").read_text().splitlines()]
+    own = {one: path for _, names, path in lines for one in names.split(",")}
+    tree = controller if controller in own else ""
+    parent = Path("/sys/fs/cgroup", tree, own[tree].lstrip("/"))
+    return parent / f"dougong-bench-{os.getpid()}-{name}", bool(tree)
+
+
 class Quota:
-    """A cgroup of version 1 or 2. It lies below our own, whose limits thus stay in force."""
+    """A cgroup of version 1 or 2."""
 
     def __init__(self, name: str) -> None:
-        self.is_v1 = Path("/sys/fs/cgroup/cpu/cpu.cfs_quota_us").exists()
-        lines = [line.split(":", 2) for line in Path("/proc/self/cgroup").read_text().splitlines()]
-        own = next(p for _, names, p in lines if ("cpu" if self.is_v1 else "") in names.split(","))
-        parent = Path("/sys/fs/cgroup", "cpu" if self.is_v1 else "", own.lstrip("/"))
-        self.path = parent / f"dougong-bench-{os.getpid()}-{name}"
+        self.path, self.is_v1 = cgroup_path("cpu", name)
 
     def limit(self, is_limited: bool) -> None:
         weight = LIMITED_WEIGHT if is_limited else 1
