@@ -65,6 +65,7 @@ void node_note_rates(struct node *node)
         [RATE_OUTPUT_BYTES] = node->stats.output_bytes,
         [RATE_KEYED_REQUESTS] = node->server.keyed_requests,
         [RATE_CROSSING_REQUESTS] = node->server.crossing_requests,
+        [RATE_FETCHES] = node->store.stats.fetches - node->fetches_at_reset,
     };
     rates_note(&node->rates, env_now_us(node->env), totals);
 }
@@ -75,6 +76,7 @@ static void reset_stats(void *owner)
     disk_reclaim_recount(&node->disk);
     node->stats = (struct stats){0};
     node->rates = (struct rates){0};
+    node->fetches_at_reset = node->store.stats.fetches;
     node->env->io_threads.reads = 0;
     node->env->io_threads.writes = 0;
     node->server.keyed_requests = 0;

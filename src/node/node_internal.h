@@ -53,7 +53,6 @@
 #define NODE_ENTRIES_BYTES_MIN (256u * KIB)
 /* Entries behind a snapshot that are not spooled may take this fraction of buffer_memory. */
 #define NODE_PINNED_PART 2u
-/* Half of cache_memory is for the row cache and half for the engine. */
 #define NODE_CACHE_MEMORY_DEFAULT (2u * STORE_CACHE_BYTES_DEFAULT)
 /* After so long an absence a node is down, and others vote in its place. */
 #define NODE_DOWN_MS_DEFAULT 10000u
@@ -125,7 +124,8 @@ struct node {
     char log_dir[NODE_PATH_BYTES + 8];
     char store_dir[NODE_PATH_BYTES + 8];
     struct stats stats;
-    struct rates rates; /* per-second rates of some of the stats */
+    uint64_t fetches_at_reset; /* The rates begin anew with CONFIG RESETSTAT. */
+    struct rates rates;        /* per-second rates of some of the stats */
     struct recent_events recent_events;
     struct log log;
     struct store store;

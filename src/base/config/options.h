@@ -258,6 +258,8 @@ MUST_CHECK enum status options_parse_init(struct command_line *line,
                                           const char *default_data,
                                           struct options_init *o);
 MUST_CHECK enum status options_parse_rebuild(struct command_line *line, struct options_rebuild *o);
+/* Returns true if some port for clients lies beyond loopback. */
+bool options_serve_network(const struct options *o);
 MUST_CHECK enum status options_parse_rekey(struct command_line *line, struct options_rekey *o);
 MUST_CHECK enum status options_parse_local(struct command_line *line, struct options_local *o);
 MUST_CHECK enum status options_parse_cert(struct command_line *line, struct options_cert *o);

@@ -195,6 +195,16 @@ static const char *find_exposed(const struct address_list *list)
     return NULL;
 }
 
+bool options_serve_network(const struct options *o)
+{
+    for (enum listen_kind k = 0; k < LISTEN_PEERS; k++) {
+        if (find_exposed(&o->listen[k]) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Counts the ports for clients and peers that are bound at this address. */
 static int count_uses(const struct options *o, const char *address)
 {

@@ -271,9 +271,10 @@ const struct option options_server_table[] = {
              "--memory-limit."},
     {"--cache-memory", "SIZE", OPTION_BYTES, offsetof(struct options, node.cache_memory),
      .topic = OPTION_TOPIC_RESOURCES,
-     .help = "memory for cached data: up to half for rows, and blocks of RocksDB's files. At\n"
+     .help = "memory for cached rows, and for RocksDB's memtables, filters and indexes. At\n"
              "most the machine's or container's memory is used. Default: an eighth of\n"
-             "the machine's memory or of --memory-limit, and at least 32mb."},
+             "the machine's memory or of --memory-limit, and at least 32mb; of what a\n"
+             "dedicated server has beyond 8gb, 56 %."},
     {"--maxmemory", "SIZE", OPTION_BYTES, offsetof(struct options, maxmemory),
      .may_be_zero = true, .fallback = "0",
      .topic = OPTION_TOPIC_EVICTION,

@@ -95,6 +95,7 @@ check_fn check_replicas_differ, check_replica_replaced, check_store_damaged, che
 void summarize_scrub(const struct checkup *c, struct buf *out);
 /* checks_servers.c */
 check_fn check_restarts, check_nodes_withheld, check_small_node, check_small_non_voter;
+check_fn check_small_cache;
 /* checks_zones.c */
 check_fn check_leader_misplaced, check_vote_kept;
 /* lockout.c */

@@ -1,6 +1,9 @@
 /* These checks look at a server's supervisor, and at the memory that its nodes have. */
 #include "planning/doctor/checks.h"
 
+#define FETCH_RATE_MIN 1000u
+#define REQUESTS_PER_FETCH 10u
+
 #define MINUTE_MS ((uint64_t)60 * SECOND_MS)
 /* A restart is a warning for the first time, and a note until the second. */
 #define RECENT_MINUTES 60u
@@ -73,6 +76,21 @@ void check_small_non_voter(const struct exam *e, struct finding *f)
                         n,
                         "has a memory limit of %" PRIu64 " MiB, less than all voting nodes",
                         own / MIB);
+        }
+    }
+}
+
+void check_small_cache(const struct exam *e, struct finding *f)
+{
+    exam_each(n, e) {
+        uint64_t rate = exam_figure(e, n, HEALTH_FETCH_RATE);
+        if (rate >= FETCH_RATE_MIN &&
+            rate * REQUESTS_PER_FETCH >= exam_figure(e, n, HEALTH_REQUEST_RATE)) {
+            finding_add(f,
+                        n,
+                        "reads %" PRIu64 " rows a second that its cache of %" PRIu64 " MiB lacks",
+                        rate,
+                        exam_figure(e, n, HEALTH_CACHE_BYTES) / MIB);
         }
     }
 }

@@ -122,6 +122,8 @@ enum health_figure {
     HEALTH_SCRUB_DISPUTES,
     HEALTH_SCRUB_DISPUTED_GROUP,
     HEALTH_IS_STORE_DAMAGED,
+    HEALTH_CACHE_BYTES,
+    HEALTH_FETCH_RATE, /* rows a second that the cache lacks; 0 unless that is full */
     HEALTH_FIGURE_COUNT
 };
 

@@ -205,6 +205,15 @@ static enum status count_siblings(struct configuration *c, struct error *error)
     return options_check_siblings(o, c->siblings, error);
 }
 
+/* A server that only loopback reaches shares its machine with its clients, or with other nodes. */
+static uint64_t default_cache(const struct options *o, uint64_t all)
+{
+    uint64_t shared = o->node_count * memory_of_cache(all / o->node_count);
+    bool is_dedicated =
+        o->node.memory_limit <= all || (options_serve_network(o) && memory_is_mostly_unused());
+    return is_dedicated ? MAX(shared, memory_of_dedicated_cache(all)) : shared;
+}
+
 static void divide_memory(struct configuration *c)
 {
     struct options *o = &c->options;
@@ -221,9 +230,8 @@ static void divide_memory(struct configuration *c)
     if (clients > 0 && sources_source_of(c->sources, "maxclients") == SOURCE_DEFAULT) {
         o->node.max_clients = (uint32_t)MIN(o->node.max_clients, clients);
     }
-    o->node.cache_memory = o->node.cache_memory > 0
-                               ? memory_of_wanted_cache(o->node.cache_memory)
-                               : o->node_count * memory_of_cache(all / o->node_count);
+    o->node.cache_memory = o->node.cache_memory > 0 ? memory_of_wanted_cache(o->node.cache_memory)
+                                                    : default_cache(o, all);
 }
 
 /* Files in /proc have no size, and a pipe must keep its bytes. */

@@ -1,6 +1,9 @@
 #include "program/main/memory.h"
 
 #include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "base/numbers.h"
@@ -15,6 +18,9 @@
 
 /* Free pages stay for this long with ample memory, and in proportion with less. */
 #define DECAY_MS 2000u
+/* The cache gets so much of the spare memory, as the heap's holes may add half to it. */
+#define SPARE_CACHE_PERCENT 56u
+#define UNUSED_PERCENT_MIN 80u
 
 uint64_t memory_of_container(void)
 {
@@ -39,6 +45,30 @@ uint64_t memory_of_wanted_cache(uint64_t wanted)
 uint64_t memory_of_cache(uint64_t limit)
 {
     return MAX(limit, MEMORY_BYTES_MIN) / SHARE_CACHE;
+}
+
+uint64_t memory_of_dedicated_cache(uint64_t limit)
+{
+    uint64_t needed = MIN(limit, MEMORY_AMPLE_BYTES);
+    return memory_of_cache(needed) + (limit - needed) / 100 * SPARE_CACHE_PERCENT;
+}
+
+bool memory_is_mostly_unused(void)
+{
+    static const char name[] = "MemAvailable:";
+    char line[128];
+    uint64_t available = 0;
+    FILE *file = fopen("/proc/meminfo", "re");
+    if (file == NULL) {
+        return false;
+    }
+    while (available == 0 && fgets(line, sizeof line, file) != NULL) {
+        if (strncmp(line, name, strlen(name)) == 0) {
+            available = strtoull(line + strlen(name), NULL, 10) * KIB;
+        }
+    }
+    (void)fclose(file);
+    return available > memory_of_machine() / 100 * UNUSED_PERCENT_MIN;
 }
 
 uint32_t memory_scale_ms(uint64_t limit, uint32_t ample_ms)

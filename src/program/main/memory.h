@@ -2,6 +2,7 @@
 #ifndef MAIN_MEMORY_H
 #define MAIN_MEMORY_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 /* Returns the default for --memory-limit: that of the cgroup, or else MEMORY_UNBOUNDED. */
@@ -12,6 +13,10 @@ uint64_t memory_of_machine(void);
 uint64_t memory_of_wanted_cache(uint64_t wanted);
 /* Returns the default cache size of a node with this limit. */
 uint64_t memory_of_cache(uint64_t limit);
+/* Returns the same for a server that has all of this memory to itself. */
+uint64_t memory_of_dedicated_cache(uint64_t limit);
+/* Returns true if other programs take little of the machine's memory now. */
+bool memory_is_mostly_unused(void);
 /* Shortens the time for which free memory is kept, if the limit is small. */
 uint32_t memory_scale_ms(uint64_t limit, uint32_t ample_ms);
 
