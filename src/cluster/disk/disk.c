@@ -436,7 +436,8 @@ static bool has_room_to_sync(struct disk *d)
     if (is_full && disk_has_deleted(d)) {
         least = MIN(least, disk_start_bytes(d->watch.reserve, d->watch.total));
     }
-    bool has_room = d->watch.free > least;
+    /* The rows of retired replicas can go before the sync, and need no room in it. */
+    bool has_room = d->watch.free > least || disk_has_retired(d);
     d->looks_seen = d->watch.looks;
     if (!is_full || !has_room) {
         d->looks_with_room = 0;

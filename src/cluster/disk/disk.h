@@ -40,6 +40,7 @@ struct reclaim {
     bool has_retired;       /* A replica has been dropped since reclaiming last began. */
     bool is_wanted;         /* disk_reclaim_soon has been called since then. */
     bool is_for_deletions;  /* It has begun because of them, and not only after a refusal. */
+    bool is_for_retired;    /* Some of them are those of a replica. */
     bool is_full;           /* The disk was full at the last check. */
     uint64_t looks_alike;   /* checks since is_full changed or compacting began */
     uint64_t looks;         /* disk_watch.looks as last seen */
@@ -122,6 +123,8 @@ bool disk_update_allowance(struct disk *d);
 bool disk_has_allowance(const struct disk *d);
 /* Returns true if a sync or a compaction would give back the space of deletions. */
 bool disk_has_deleted(const struct disk *d);
+/* Returns true if that is so because a replica has left. */
+bool disk_has_retired(const struct disk *d);
 /* These run in every turn, before and after log_flush; the second not once the log closes. */
 void disk_before_flush(struct disk *d);
 void disk_flush(struct disk *d);

@@ -56,6 +56,12 @@ static bool was_enough_deleted(const struct disk *d)
            d->stats->bytes_deleted - r->bytes_deleted > d->watch.reserve / DELETED_PART;
 }
 
+bool disk_has_retired(const struct disk *d)
+{
+    const struct reclaim *r = &d->reclaim;
+    return r->has_retired || (r->state != RECLAIM_IDLE && r->is_for_retired);
+}
+
 bool disk_has_deleted(const struct disk *d)
 {
     const struct reclaim *r = &d->reclaim;
@@ -105,6 +111,7 @@ static void begin(struct disk *d)
     struct reclaim *r = &d->reclaim;
     reached("node: room of what was deleted is wanted back");
     r->is_for_deletions = disk_has_deleted(d);
+    r->is_for_retired = disk_has_retired(d);
     r->state = RECLAIM_SYNCING;
     r->is_unknown = false;
     r->has_retired = false;

@@ -640,7 +640,6 @@ static void rocks_destroy(struct store_engine *base)
     rocks_files_deinit(e->options);
     rocksdb_options_destroy(e->options);
     rocksdb_cache_destroy(e->cache);
-    rocks_compact_deinit(e);
     mem_free(e);
 }
 
@@ -689,7 +688,7 @@ enum status store_engine_rocks_create(const struct store_rocks_options *options,
     }
     const struct cipher_key *key = options->data_key != NULL ? &e->data_key : NULL;
     ensure(options->table_files != NULL);
-    rocks_files_init(e->options, options->table_files, key);
+    e->files = rocks_files_init(e->options, options->table_files, key);
     char *failure = NULL;
     e->db = rocksdb_open(e->options, options->dir, &failure);
     if (failure == NULL && !options->is_temporary) {

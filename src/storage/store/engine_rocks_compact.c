@@ -3,120 +3,26 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/mem.h"
-#include "base/yield.h"
+#include "storage/store/engine_rocks_filter.h"
 #include "storage/store/engine_rocks_internal.h"
 
-/* These values of BottommostLevelCompaction say whether the lowest level is rewritten, too. */
+/* This value of BottommostLevelCompaction leaves the lowest level as it is. */
 #define LAST_LEVEL_SKIP 0
-#define LAST_LEVEL_FORCE 2
-
-/*
- * A compaction copies dropped rows unless their range deletion is among its input, and on a full
- * disk the copy may never fit. So each compaction gets a filter that knows the dropped ranges.
- */
-struct drop_filter {
-    struct buf drops;
-    /* Keys ascend, so the first range that ends after one key serves until a key passes it. */
-    struct bytes from;
-    struct bytes to;
-    bool is_past_all;
-};
-
-static void filter_advance(struct drop_filter *f, struct bytes key)
-{
-    struct bytes from;
-    struct bytes to;
-    f->is_past_all = true;
-    for (size_t at = 0; store_drops_next(buf_bytes(&f->drops), &at, &from, &to);) {
-        if (bytes_compare(key, to) < 0 && (f->is_past_all || bytes_compare(from, f->from) < 0)) {
-            f->from = from;
-            f->to = to;
-            f->is_past_all = false;
-        }
-    }
-}
-
-static unsigned char filter_is_dropped(void *state,
-                                       int level,
-                                       const char *key_data,
-                                       size_t key_size,
-                                       const char *value,
-                                       size_t value_size,
-                                       char **out_value,
-                                       size_t *out_value_size,
-                                       unsigned char *out_is_changed)
-{
-    struct drop_filter *f = state;
-    struct bytes key = bytes_of(key_data, key_size);
-    (void)level;
-    (void)value;
-    (void)value_size;
-    *out_value = NULL;
-    *out_value_size = 0;
-    *out_is_changed = 0;
-    if (!f->is_past_all && bytes_compare(key, f->to) >= 0) {
-        filter_advance(f, key);
-    }
-    return !f->is_past_all && bytes_compare(key, f->from) >= 0;
-}
-
-static const char *filter_name(void *state)
-{
-    (void)state;
-    return "dougong.drops";
-}
-
-static void filter_destroy(void *state)
-{
-    struct drop_filter *f = state;
-    buf_deinit(&f->drops);
-    mem_free(f);
-}
-
-/* Returns NULL, which costs a compaction nothing, as long as no ranges are known. */
-static rocksdb_compactionfilter_t *filter_create(void *engine,
-                                                 rocksdb_compactionfiltercontext_t *context)
-{
-    struct engine_rocks *e = engine;
-    (void)context;
-    yield_begin(YIELD_TIDY); /* Only the thread of a compaction asks for a filter. */
-    struct blob *drops = atomic_exchange(&e->drops, NULL);
-    if (drops == NULL) {
-        return NULL;
-    }
-    struct drop_filter *f = mem_alloc_zero(sizeof *f);
-    buf_init(&f->drops, BUF_UNBOUNDED);
-    buf_append_bytes(&f->drops, blob_bytes(drops));
-    struct blob *none = NULL;
-    if (!atomic_compare_exchange_strong(&e->drops, &none, drops)) {
-        blob_unref(drops); /* Newer ranges have arrived meanwhile. */
-    }
-    filter_advance(f, bytes_of("", 0));
-    return rocksdb_compactionfilter_create(f, filter_destroy, filter_is_dropped, filter_name);
-}
-
-/* RocksDB requires this destructor, but the engine outlives its factory of filters. */
-static void keep_engine(void *engine)
-{
-    (void)engine;
-}
 
 static void set_drops(struct engine_rocks *e, struct bytes drops)
 {
-    blob_unref(atomic_exchange(&e->drops, blob_copy(drops)));
+    struct buf ranges = buf_empty(BUF_UNBOUNDED);
+    struct bytes from;
+    struct bytes to;
+    for (size_t at = 0; store_drops_next(drops, &at, &from, &to);) {
+        struct rocks_range range = {chars(from), from.size, chars(to), to.size};
+        buf_append(&ranges, &range, sizeof range);
+    }
+    rocks_filter_set(e->options, (void *)ranges.data, ranges.size / sizeof(struct rocks_range));
+    buf_deinit(&ranges);
 }
 
 /* ---- after running out of space -------------------------------------------------------------- */
-
-/* RocksDB reports no failure here, but counts it among its background errors. */
-static void compact_tiny_table(struct engine_rocks *e, unsigned char last_level)
-{
-    rocksdb_compactoptions_t *options = rocksdb_compactoptions_create();
-    rocksdb_compactoptions_set_bottommost_level_compaction(options, last_level);
-    rocksdb_compact_range_opt(e->db, options, "", 0, "", 0);
-    rocksdb_compactoptions_destroy(options);
-}
 
 /*
  * The tiny table holds only a row with the empty key. It overlaps no other table, so no compaction
@@ -135,7 +41,10 @@ static char *ensure_tiny_table(struct engine_rocks *e)
         rocksdb_flush(e->db, e->flush, &failure);
     }
     if (failure == NULL) {
-        compact_tiny_table(e, LAST_LEVEL_SKIP);
+        rocksdb_compactoptions_t *options = rocksdb_compactoptions_create();
+        rocksdb_compactoptions_set_bottommost_level_compaction(options, LAST_LEVEL_SKIP);
+        rocksdb_compact_range_opt(e->db, options, "", 0, "", 0);
+        rocksdb_compactoptions_destroy(options);
     }
     return failure;
 }
@@ -156,29 +65,11 @@ static void set_paused(struct engine_rocks *e, bool is_paused)
 }
 
 /*
- * After a compaction has run out of space, RocksDB starts only those whose input fits twice,
- * however little they would write. If a flush has ever run out of space, it also refuses all
- * writes. It checks every five seconds, and lifts that error once the input of the latest
- * compaction that it started would fit (SstFileManagerImpl::ClearError). The C interface cannot
- * lift it, so we make the latest compaction a tiny one. Returns false if no new error has come.
- */
-static bool lift_error(struct engine_rocks *e)
-{
-    uint64_t errors = rocks_errors(e);
-    if (errors == e->errors_seen) {
-        return false;
-    }
-    e->errors_seen = errors;
-    compact_tiny_table(e, LAST_LEVEL_FORCE);
-    return true;
-}
-
-/*
  * Without the pause, the compaction that failed would start again as soon as the error is lifted,
  * and could fail again before the deletions that make it fit are written.
  *
- * RocksDB recovers from a failed flush by itself, but only in a moment without compactions. One
- * that fails counts as running for another second, so ours must not follow each other closely.
+ * A flush that has failed would only fail again. RocksDB repeats it by itself once a whole memtable
+ * fits, but only in a moment without compactions.
  */
 void rocks_make_way(struct engine_rocks *e)
 {
@@ -187,7 +78,7 @@ void rocks_make_way(struct engine_rocks *e)
     }
     set_paused(e, true);
     if (!rocks_is_flushing(e) && rocks_property(&e->base, "rocksdb.num-running-compactions") == 0) {
-        (void)lift_error(e);
+        rocks_files_assume_space(e->files);
     }
     atomic_store(&e->is_steered, false);
 }
@@ -199,8 +90,11 @@ static bool resume_compactions(struct engine_rocks *e)
         return false;
     }
     set_paused(e, false);
-    if (atomic_load(&e->may_resume) && !rocks_is_flushing(e) && lift_error(e)) {
+    uint64_t errors = rocks_errors(e);
+    if (atomic_load(&e->may_resume) && !rocks_is_flushing(e) && errors != e->errors_seen) {
+        e->errors_seen = errors;
         atomic_store(&e->may_resume, false);
+        rocks_files_assume_space(e->files);
     }
     atomic_store(&e->is_steered, false);
     return true;
@@ -250,6 +144,10 @@ bool rocks_compact(struct store_engine *base, struct bytes drops)
         set_drops(e, drops);
         remove_tables(e, drops);
     }
+    if (drops.size > 0 && rocks_is_flushing(e)) {
+        rocks_files_assume_space(e->files); /* Without the dropped rows, that flush may fit. */
+        return false;
+    }
     if (!resume_compactions(e)) {
         return false;
     }
@@ -272,9 +170,7 @@ bool rocks_compact(struct store_engine *base, struct bytes drops)
 
 void rocks_compact_init(struct engine_rocks *e)
 {
-    rocksdb_options_set_compaction_filter_factory(
-        e->options,
-        rocksdb_compactionfilterfactory_create(e, keep_engine, filter_create, filter_name));
+    rocks_filter_init(e->options);
     /* No compaction may take the space for the tiny table, or merge it while it is in level 0. */
     rocksdb_options_set_disable_auto_compactions(e->options, 1);
     e->is_paused = e->makes_way = true;
@@ -287,9 +183,4 @@ char *rocks_compact_start(struct engine_rocks *e)
         set_paused(e, false);
     }
     return failure;
-}
-
-void rocks_compact_deinit(struct engine_rocks *e)
-{
-    blob_unref(atomic_load(&e->drops));
 }

@@ -1,8 +1,10 @@
 /*
  * Above engine_rocks_tables.cc, RocksDB's file system has two layers of ours. The lower one handles
- * quotas and removals. The upper one, which only an encrypted store has, connects RocksDB with
- * file_cipher.c.
+ * quotas, free space and removals. The upper one, which only an encrypted store has, connects
+ * RocksDB with file_cipher.c.
  */
+#include <atomic>
+
 #include <rocksdb/env_encryption.h>
 
 extern "C" {
@@ -15,71 +17,88 @@ extern "C" {
 using namespace rocksdb;
 using std::string;
 
+/* This is what the file system knows of the space on its disk. */
+struct rocks_files {
+    std::atomic_bool assumes_space{false};
+
+    /*
+     * RocksDB recovers from ENOSPC by itself, but after EDQUOT it refuses all writes for good. So
+     * the calls with which an open database takes space report a quota as a full disk (STORE-8).
+     */
+    IOStatus note(IOStatus s)
+    {
+        if (s.IsIOError() && s.ToString().find(strerror(EDQUOT)) != string::npos) {
+            s = IOStatus::NoSpace(s.getState());
+            s.SetRetryable(true);
+        }
+        if (s.IsNoSpace()) {
+            assumes_space = false;
+        }
+        return s;
+    }
+};
+
 // NOLINTBEGIN(readability-named-parameter): RocksDB passes much that is not needed.
 namespace {
-
-/*
- * RocksDB recovers from ENOSPC by itself, but after EDQUOT it refuses all writes for good. So the
- * calls with which an open database takes space report a quota as a full disk (STORE-8).
- */
-IOStatus quota_as_full(IOStatus s)
-{
-    if (s.IsIOError() && s.ToString().find(strerror(EDQUOT)) != string::npos) {
-        s = IOStatus::NoSpace(s.getState());
-        s.SetRetryable(true);
-    }
-    return s;
-}
 
 /* NFS reports a quota only when the data reaches the server, which may be as late as Close. */
 struct QuotaFile : FSWritableFileOwnerWrapper {
     using FSWritableFileOwnerWrapper::Append;
-    using FSWritableFileOwnerWrapper::FSWritableFileOwnerWrapper;
+    rocks_files *files;
 
+    QuotaFile(std::unique_ptr<FSWritableFile> file, rocks_files *its_files)
+        : FSWritableFileOwnerWrapper(std::move(file)), files(its_files)
+    {
+    }
     IOStatus Append(const Slice &data, const IOOptions &o, IODebugContext *d) override
     {
-        return quota_as_full(target()->Append(data, o, d));
+        return files->note(target()->Append(data, o, d));
     }
     IOStatus RangeSync(uint64_t at, uint64_t size, const IOOptions &o, IODebugContext *d) override
     {
-        return quota_as_full(target()->RangeSync(at, size, o, d));
+        return files->note(target()->RangeSync(at, size, o, d));
     }
     IOStatus Sync(const IOOptions &o, IODebugContext *d) override
     {
-        return quota_as_full(target()->Sync(o, d));
+        return files->note(target()->Sync(o, d));
     }
     IOStatus Fsync(const IOOptions &o, IODebugContext *d) override
     {
-        return quota_as_full(target()->Fsync(o, d));
+        return files->note(target()->Fsync(o, d));
     }
     IOStatus Close(const IOOptions &o, IODebugContext *d) override
     {
-        return quota_as_full(target()->Close(o, d));
+        return files->note(target()->Close(o, d));
     }
 };
 
 struct QuotaDirectory : FSDirectoryWrapper {
-    using FSDirectoryWrapper::FSDirectoryWrapper;
+    rocks_files *files;
 
+    QuotaDirectory(std::unique_ptr<FSDirectory> directory, rocks_files *its_files)
+        : FSDirectoryWrapper(std::move(directory)), files(its_files)
+    {
+    }
     IOStatus FsyncWithDirOptions(const IOOptions &o,
                                  IODebugContext *d,
                                  const DirFsyncOptions &why) override
     {
-        return quota_as_full(FSDirectoryWrapper::FsyncWithDirOptions(o, d, why));
+        return files->note(FSDirectoryWrapper::FsyncWithDirOptions(o, d, why));
     }
 };
 
-template <class Wrapper, class File> IOStatus wrap(const IOStatus &s, std::unique_ptr<File> *file)
-{
-    if (s.ok()) {
-        *file = std::make_unique<Wrapper>(std::move(*file));
-    }
-    return quota_as_full(s);
-}
-
 struct DiskFiles : FileSystemWrapper {
     using FileSystemWrapper::FileSystemWrapper;
+    rocks_files files;
 
+    template <class Wrapper, class File>
+    IOStatus wrap(const IOStatus &s, std::unique_ptr<File> *file)
+    {
+        if (s.ok()) {
+            *file = std::make_unique<Wrapper>(std::move(*file), &files);
+        }
+        return files.note(s);
+    }
     const char *Name() const override
     {
         return "dougong.disk";
@@ -103,7 +122,15 @@ struct DiskFiles : FileSystemWrapper {
                         const IOOptions &o,
                         IODebugContext *d) override
     {
-        return quota_as_full(target()->RenameFile(from, to, o, d));
+        return files.note(target()->RenameFile(from, to, o, d));
+    }
+    IOStatus GetFreeSpace(const string &path,
+                          const IOOptions &o,
+                          uint64_t *out,
+                          IODebugContext *d) override
+    {
+        *out = UINT64_MAX;
+        return files.assumes_space ? IOStatus::OK() : target()->GetFreeSpace(path, o, out, d);
     }
     IOStatus DeleteFile(const string &path, const IOOptions &o, IODebugContext *d) override
     {
@@ -237,22 +264,29 @@ Env *&env_of(rocksdb_options_t *options)
 } // namespace
 // NOLINTEND(readability-named-parameter)
 
-void rocks_files_init(rocksdb_options_t *options,
-                      const table_files *tables,
-                      const cipher_key *data_key)
+rocks_files *rocks_files_init(rocksdb_options_t *options,
+                              const table_files *tables,
+                              const cipher_key *data_key)
 {
     /* RocksDB does not promise that the options of its C interface begin with those of C++. */
     if (env_of(options) != Env::Default()) {
         std::terminate();
     }
-    std::shared_ptr<FileSystem> files = std::make_shared<DiskFiles>(
-        tables != nullptr ? table_files_create(tables) : FileSystem::Default());
+    auto disk = std::make_shared<DiskFiles>(tables != nullptr ? table_files_create(tables)
+                                                              : FileSystem::Default());
+    std::shared_ptr<FileSystem> files = disk;
     if (data_key != nullptr) {
         auto provider = std::make_shared<Provider>();
         provider->data_key = data_key;
         files = std::make_shared<EncryptedFiles>(NewEncryptedFS(files, provider));
     }
     env_of(options) = NewCompositeEnv(files).release();
+    return &disk->files;
+}
+
+void rocks_files_assume_space(rocks_files *files)
+{
+    files->assumes_space = true;
 }
 
 void rocks_files_deinit(rocksdb_options_t *options)

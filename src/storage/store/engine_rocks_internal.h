@@ -33,6 +33,7 @@ struct engine_rocks {
     struct store_engine base;
     rocksdb_t *db;
     rocksdb_options_t *options;
+    struct rocks_files *files;
     struct cipher_key data_key;
     rocksdb_cache_t *cache;
     _Atomic bool exceeds_cache;         /* Filters and indexes are larger than that. */
@@ -45,16 +46,14 @@ struct engine_rocks {
     struct rocks_tries in_page_cache;
     _Atomic int failure_state;
     char failure[FAILURE_BYTES]; /* the first final failure; constant after FAILURE_SET */
-    /* These are the latest ranges given to rocks_compact. A thread takes them out to use them. */
-    _Atomic(struct blob *) drops;
-    /* Likewise, these are the readers that the latest scans of each series have left. */
+    /* These are the readers that the latest scans of each series have left. */
     _Atomic(struct range_reader *) kept[STORE_SERIES_MAX];
     /* A sync since resume_compactions last lifted an error may have brought deletions. */
     _Atomic bool may_resume;
     _Atomic bool is_steered; /* The one thread that has set this owns the fields below. */
     bool is_paused;          /* RocksDB starts no compactions of its own. */
     bool makes_way;          /* It must start none, for lack of space. */
-    uint64_t errors_seen;    /* RocksDB's count of background errors at the last lift_error */
+    uint64_t errors_seen;    /* its background errors when resume_compactions last lifted one */
     struct rocks_growth growth;
 };
 
@@ -98,8 +97,6 @@ void rocks_update_pause(struct engine_rocks *e);
 void rocks_compact_init(struct engine_rocks *e);
 /* Call this once it is open, before any write. Returns RocksDB's error text, or NULL. */
 MUST_CHECK char *rocks_compact_start(struct engine_rocks *e);
-/* Call this after the database is closed, when no compaction runs any more. */
-void rocks_compact_deinit(struct engine_rocks *e);
 bool rocks_compact(struct store_engine *base, struct bytes drops);
 
 /* Adds the options by which writes, flushes and compactions yield to clients. */

@@ -98,7 +98,7 @@ static const rocksdb_livefiles_t *read_live_tables(const char *dir,
     rocksdb_options_t *options = rocksdb_options_create();
     rocksdb_options_set_max_open_files(options, OPEN_FILES);
     rocksdb_options_set_skip_stats_update_on_db_open(options, 1);
-    rocks_files_init(options, NULL, data_key);
+    (void)rocks_files_init(options, NULL, data_key);
     rocksdb_t *db =
         has_one_family(options, dir) ? rocksdb_open_for_read_only(options, dir, 0, &failure) : NULL;
     if (db != NULL) {

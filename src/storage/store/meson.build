@@ -21,6 +21,7 @@ store_lib = static_library(
         'engine_rocks.c',
         'engine_rocks_compact.c',
         'engine_rocks_files.cc',
+        'engine_rocks_filter.cc',
         'engine_rocks_flush.cc',
         'engine_rocks_options.c',
         'engine_rocks_orphans.c',

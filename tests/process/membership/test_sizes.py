@@ -83,8 +83,6 @@ def wait_copies(node: Member, least: int, most: int) -> int:
 
 
 def wait_at_rest(store: Path) -> None:
-    """So small a reserve has no room for the flushes and compactions of a dozen new copies."""
-
     def is_unchanged() -> bool:
         files = set(os.listdir(store))
         time.sleep(REST_SECONDS)
@@ -117,15 +115,10 @@ def grow_and_fill_a_small_disk(is_at_rest: bool) -> None:
         reserve = Path(disk.data, "reserve")
         wait_until(lambda: not reserve.exists(), SETTLE_SECONDS, "the node gives up its reserve")
         disk.fill()
-        try:
-            wait_copies(small, 2, copies - 1)
-            cluster.wait_healthy()
-        except AssertionError:
-            if is_at_rest:
-                raise
-            print("KNOWN spent_disk: a store that cannot flush frees no space")
-            disk.grow(400)
-            cluster.wait_healthy()
+        # Amid flushes, the other program takes their space too, and no copy may fit any more.
+        wait_copies(small, 2 if is_at_rest else 0, copies - 1)
+        wait_until(lambda: not small.status()["disks_full"], 2 * SETTLE_SECONDS, "free space")
+        cluster.wait_healthy()
         dataset.verify(small)
 
 
@@ -134,7 +127,7 @@ def test_a_small_disk_gets_less() -> None:
     grow_and_fill_a_small_disk(is_at_rest=True)
 
 
-@long("src/cluster/disk/")
+@long("src/cluster/disk/", "src/storage/store/engine_rocks")
 def test_a_disk_fills_amid_the_flushes_of_new_copies() -> None:
     grow_and_fill_a_small_disk(is_at_rest=False)
 

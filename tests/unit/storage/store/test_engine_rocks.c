@@ -5,50 +5,13 @@
 
 #include "engines.h"
 #include "fake_env.h"
+#include "numbered_rows.h"
 #include "storage/store/engine_rocks_internal.h"
 #include "storage/store/file_cipher.h"
 #include "storage/store/store.h"
 
 #define ROWS 400u
 #define FLIPS sample_or_all(30u, 400u)
-
-static void key_of(unsigned i, char out_key[16])
-{
-    (void)snprintf(out_key, 16, "key %06u", i);
-}
-
-/* Bytes that do not compress, by the number. */
-static struct blob *value_of(unsigned i, size_t size)
-{
-    struct blob *b = blob_create(size);
-    struct prng prng;
-    prng_init(&prng, i);
-    for (size_t at = 0; at < size; at++) {
-        b->data[at] = (uint8_t)prng_next(&prng);
-    }
-    return b;
-}
-
-static void check_value(struct blob *found, unsigned i, size_t size)
-{
-    struct blob *expected = value_of(i, size);
-    CHECK_BYTES(blob_bytes(found), blob_bytes(expected));
-    blob_unref(expected);
-}
-
-static void fill(struct store_engine *engine, unsigned from, unsigned to, size_t size)
-{
-    struct omap rows;
-    omap_init(&rows);
-    for (unsigned i = from; i < to; i++) {
-        char key[16];
-        key_of(i, key);
-        omap_put(&rows, bytes_of_text(key), value_of(i, size));
-    }
-    struct store_batch batch = {.rows = &rows};
-    CHECK_EQ(engine->ops->write(engine, &batch), STATUS_OK);
-    omap_deinit(&rows);
-}
 
 TEST(the_loop_copies_no_large_value)
 {
@@ -602,13 +565,14 @@ static void write_table(struct store_engine *engine, unsigned mib)
     CHECK_EQ(sync_to_end(engine), STATUS_OK);
 }
 
-static void take_all_space(const struct small_disk *d)
+static void take_space(const struct small_disk *d, off_t left)
 {
     static const uint8_t zeros[4u * KIB];
     int filler = openat(d->fd, "filler", O_WRONLY | O_CREAT, 0600);
     CHECK(filler >= 0);
     while (write(filler, zeros, sizeof zeros) > 0) {
     }
+    CHECK_EQ(ftruncate(filler, lseek(filler, 0, SEEK_END) - left), 0);
     CHECK_EQ(close(filler), 0);
 }
 
@@ -655,7 +619,7 @@ static void fail_a_sync(const struct small_disk *d)
         (void)usleep(10000);
     }
     fill(d->engine, 0, 1, ROW_BYTES);
-    take_all_space(d);
+    take_space(d, 0);
     CHECK_EQ(sync_to_end(d->engine), STATUS_NO_SPACE);
     CHECK_EQ(unlinkat(d->fd, "filler", 0), 0);
 }
@@ -708,14 +672,31 @@ static void overfill_middle_level(struct small_disk *d)
 }
 
 /* Rows on both sides of each range stay. The ranges are not in the order of their keys. */
-static void drop_most(struct small_disk *d)
+static struct buf most_rows(void)
 {
-    struct buf drops;
-    buf_init(&drops, KIB);
+    struct buf drops = buf_empty(KIB);
     store_drops_append(&drops, bytes_of_text("key 000101"), bytes_of_text("key 000400"));
     store_drops_append(&drops, bytes_of_text("key 000001"), bytes_of_text("key 000100"));
+    store_drops_append(&drops, bytes_of_text("key 000002"), bytes_of_text("key 000003"));
+    return drops;
+}
+
+static void drop_most(struct small_disk *d)
+{
+    struct buf drops = most_rows();
     delete_rows(d->engine, 0, 0, buf_bytes(&drops));
     CHECK_EQ(sync_to_end(d->engine), STATUS_OK);
+    (void)d->engine->ops->compact(d->engine, buf_bytes(&drops));
+    buf_deinit(&drops);
+}
+
+/* Less than a memtable is free, and the engine takes no write, not even that of the drops. */
+static void drop_most_of_a_failed_flush(struct small_disk *d)
+{
+    struct buf drops = most_rows();
+    take_space(d, MIB / 2);
+    fill(d->engine, 0, 7 * ROWS_PER_MIB, ROW_BYTES);
+    CHECK_EQ(sync_to_end(d->engine), STATUS_NO_SPACE);
     (void)d->engine->ops->compact(d->engine, buf_bytes(&drops));
     buf_deinit(&drops);
 }
@@ -760,6 +741,9 @@ TEST(syncs_and_compactions_go_on_rightly_after_running_out_of_space)
     struct small_disk deep;
     struct small_disk flat;
     struct small_disk twice;
+    struct small_disk stuck;
+    small_disk_open(&stuck, "size=4m", 0);
+    drop_most_of_a_failed_flush(&stuck);
     small_disk_open(&deep, "size=29m", 16u * MIB);
     small_disk_open(&flat, "size=17m", 0);
     small_disk_open(&twice, "size=17m", 0);
@@ -771,6 +755,8 @@ TEST(syncs_and_compactions_go_on_rightly_after_running_out_of_space)
     drop_most(&deep);
     check_freed_and_close(&deep);
     check_freed_and_close(&flat);
+    await_recovery(&stuck);
+    check_freed_and_close(&stuck);
     await_recovery(&twice);
     check_syncs_are_whole(&twice);
     compact(twice.engine, bytes_of("", 0));
