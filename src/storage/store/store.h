@@ -346,7 +346,10 @@ static inline uint64_t store_sync_all(struct store *s)
 }
 /* Returns true from a write-back or sync that has found no space until its retry succeeds. */
 bool store_lacks_space(const struct store *s);
-/* Does a due write-back on the caller's thread. It is for log replay, before store_ready. */
+/*
+ * Does a due write-back on the caller's thread. It is for log replay, before store_ready. After
+ * STATUS_NO_SPACE the replay may go on: all rows stay in memory until store_flush can write them.
+ */
 MUST_CHECK enum status store_flush_now(struct store *s);
 /*
  * Asks the engine to free the space of rows deleted before the last sync. That takes time, so call

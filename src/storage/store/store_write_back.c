@@ -82,14 +82,22 @@ static void write_back_ends(struct store *s)
     }
 }
 
-static void write_back_done(struct env_work *w)
+/* Returns true if the write-back has found no space. It is then repeated later. */
+static bool waits_for_space(struct store *s)
 {
-    struct store *s = container_of(w, struct store, write_back_work);
     s->is_write_back_refused = s->write_back_status == STATUS_NO_SPACE;
     if (s->is_write_back_refused) {
         s->stats.refusals++;
         s->is_write_back_waiting = true;
         store_wait_for_space(s);
+    }
+    return s->is_write_back_refused;
+}
+
+static void write_back_done(struct env_work *w)
+{
+    struct store *s = container_of(w, struct store, write_back_work);
+    if (waits_for_space(s)) {
         return;
     }
     if (s->write_back_status != STATUS_OK) {
@@ -227,11 +235,12 @@ enum status store_flush_now(struct store *s)
 {
     ensure(s->is_starting);
     end_turn(s);
-    if (!s->is_write_back_wanted && !is_beyond(s, 1)) {
+    if (s->is_writing_back || (!s->is_write_back_wanted && !is_beyond(s, 1))) {
         return STATUS_OK;
     }
     start_write_back(s, false);
     write_back_run(&s->write_back_work);
+    s->is_writing_back = waits_for_space(s);
     if (s->write_back_status == STATUS_OK) {
         write_back_ends(s);
         retire(s, UINT64_MAX);

@@ -2,12 +2,13 @@
 """Clients free disks that are full: deletions go through where other writes get MISCONF, and bring
 them back."""
 
+import os
 import shutil
 import time
 from pathlib import Path
 
 import helpers  # noqa: F401
-from lib import Server, check, check_eq, long, run, wait_until
+from lib import Server, check, check_eq, long, run, temp_dir, wait_until
 from load import value_of
 from members import Members
 from small_disk import MIB, RESUME_SECONDS, Disk, answers, ask, takes_writes
@@ -179,6 +180,36 @@ def test_a_node_starts_and_frees_space_without_a_free_byte():
         node.kill()
 
 
+def test_reads_go_on_if_the_replayed_rows_do_not_fit():
+    """An earlier copy of the store stands for one whose flushes have all failed."""
+    with Disk(DISK_MIB) as disk:
+        node = Server(data=disk.data, node_options=["--cache-memory", "8mb"]).start()
+        wait_until(Path(disk.data, "reserve.start").exists, RESUME_SECONDS, "the space for a start")
+        check_eq(node.stop(), 0, "exit status")
+        store = Path(disk.data, "store")
+        earlier = shutil.copytree(store, Path(temp_dir(), "store"))
+        # These fill several memtables, but are too few for a sync, which would free the log.
+        values = {f"k:{i}": os.urandom(LARGE_BYTES) for i in range(100)}
+        with node.start().client() as client:
+            for key, value in values.items():
+                check_eq(client.call("SET", key, value), "OK", "SET")
+        node.kill()
+        shutil.rmtree(store)
+        shutil.copytree(earlier, store)
+        for name in ("reserve", "reserve.last"):
+            Path(disk.data, name).unlink(missing_ok=True)
+        disk.fill()
+        node.start()
+        with node.client() as client:
+            check(client.call("MGET", *values) == list(values.values()), "the values")
+        disk.empty()
+        wait_until(lambda: takes_writes(node), RESUME_SECONDS, "writes resume")
+        check_eq(node.stop(), 0, "exit status")
+        with node.start().client() as client:
+            check(client.call("MGET", *values) == list(values.values()), "the values, later")
+        check_eq(node.stop(), 0, "exit status")
+
+
 def test_a_node_starts_whose_last_compaction_took_all_space():
     """A compaction that dies with its node leaves tables that the store does not name."""
     with Disk(DISK_MIB) as disk:
@@ -212,6 +243,7 @@ if __name__ == "__main__":
             test_deletions_free_space_after_the_reserve_was_taken,
             test_reads_go_on_after_a_restart_on_spent_disks,
             test_a_node_starts_and_frees_space_without_a_free_byte,
+            test_reads_go_on_if_the_replayed_rows_do_not_fit,
             test_a_node_starts_whose_last_compaction_took_all_space,
         ],
         WATCHDOG_SECONDS,
