@@ -28,7 +28,7 @@ EVERY_VERB = """
     redis-cli -p 7379 SET a b
     dougong help; dougong version; dougong init; dougong status; dougong nodes; dougong groups
     dougong transactions; dougong moves; dougong locate a; dougong locks; dougong hotkeys
-    dougong ring --svg /data/ring.svg; dougong copies; dougong prefer --undo
+    dougong ring --svg /data/ring.svg; dougong copies; dougong prefer --undo; dougong verify
     dougong lock door -- true
     dougong doctor --json >/data/findings || grep -q severity /data/findings
     dougong cert --dir /data/tls --node 127.0.0.1
@@ -51,6 +51,14 @@ EVERY_VERB = """
     dougong rescue --data ${1%/*} --data-key-file /data/new - --accept-loss | cat >/data/rescued
     dougong rebuild --data ${2%/*}
     dougong recover 1 2>/data/refusal || cat /data/refusal
+    dougong server --data /data/d --listen 127.0.0.1:7381 --http 127.0.0.1:7881 & others=$!
+    serves 7381
+    redis-cli -p 7379 CONFIG SET history-time 1h; mkdir /data/deltas
+    dougong backup --follow /data/deltas --every 1s & others="$! $others"
+    dougong restore /data/deltas --follow --connect 127.0.0.1:7381 & others="$! $others"
+    until redis-cli -p 7381 GET a | grep -qx b; do kill -0 $!; sleep 0.2; done
+    dougong switchover --source 127.0.0.1:7379 --connect 127.0.0.1:7381
+    kill $others; wait
 """
 if "QEMU_LD_PREFIX" in os.environ:
     print("SKIPPED the command of `dougong lock`: qemu refuses PR_SET_CHILD_SUBREAPER")
