@@ -50,6 +50,10 @@ struct reclaim {
     uint64_t syncs;    /* sync count at which all deletions are in the engine's files */
     uint64_t refusals; /* the store's count of them when compacting last began */
     struct buf drops;  /* key ranges of flushed databases */
+    uint64_t entries;  /* stats.entries_applied when the keys were last counted */
+    uint64_t flushes;  /* stats.databases_flushed then */
+    /* These are the most keys that each database has had since its deletions were compacted. */
+    uint64_t peak_keys[LIMIT_DATABASES];
 };
 
 /* This is the state of allowance.c. */

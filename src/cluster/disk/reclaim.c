@@ -9,7 +9,8 @@
  * Further deletions lead from COMPACTING back to SYNCING, as a compaction may fit only with them.
  * A write or sync of the store that finds no space leads to SYNCING, too, even if the disk watch
  * has seen nothing, because the engine then pauses its compactions until it is asked for them. So
- * does a replica that has moved away, because a drained node gets no writes at all.
+ * does a replica that has moved away, because a drained node gets no writes at all. And so does a
+ * database that has lost most of its keys, because each SCAN would step over their deletions.
  */
 #include "base/assert.h"
 #include "cluster/disk/disk.h"
@@ -22,6 +23,10 @@
 /* A table that is being compacted cannot be removed, so that is tried again after so many checks.
  */
 #define EARLY_LOOKS 8u
+/* A seek steps over fewer deletions than this within some milliseconds. */
+#define LOST_KEYS_MIN 8192u
+/* Compacting may rewrite the whole store, so that must have at most so much for each lost key. */
+#define LOST_KEY_BYTES (16u * KIB)
 
 void disk_reclaim_recount(struct disk *d)
 {
@@ -47,6 +52,41 @@ static void note_removed_pages(struct disk *d)
     uint64_t pages = counts.pages + counts.garbage;
     r->is_unknown = r->is_unknown || pages < r->pages;
     r->pages = pages;
+}
+
+static uint64_t count_keys(const struct disk *d, uint8_t database)
+{
+    uint64_t keys = 0;
+    group_set_each(g, d->held) {
+        keys += shard_counts(d->groups[g].shard, database).keys;
+    }
+    return keys;
+}
+
+/*
+ * Only a decline counts. Where new keys replace the deleted ones, their writes bring compactions.
+ * A flush leaves one deletion for its whole range.
+ */
+static void note_lost_keys(struct disk *d)
+{
+    struct reclaim *r = &d->reclaim;
+    if (r->entries == d->stats->entries_applied) {
+        return;
+    }
+    r->entries = d->stats->entries_applied;
+    bool has_flushed = r->flushes != d->stats->databases_flushed;
+    r->flushes = d->stats->databases_flushed;
+    for (uint8_t database = 0; database < LIMIT_DATABASES; database++) {
+        uint64_t keys = count_keys(d, database);
+        uint64_t *peak = &r->peak_keys[database];
+        *peak = has_flushed && keys < *peak / 2 ? keys : MAX(*peak, keys);
+        uint64_t lost = *peak - keys;
+        if (lost >= MAX(keys, LOST_KEYS_MIN) &&
+            lost >= store_disk_bytes(d->store) / LOST_KEY_BYTES) {
+            r->is_wanted = true;
+            *peak = keys;
+        }
+    }
 }
 
 static bool was_enough_deleted(const struct disk *d)
@@ -154,6 +194,7 @@ void disk_reclaim(struct disk *d)
     r->looks_alike = is_full == r->is_full ? r->looks_alike + 1 : 0;
     r->is_full = is_full;
     note_removed_pages(d);
+    note_lost_keys(d);
     if (r->state != RECLAIM_SYNCING &&
         (r->refusals != d->store->stats.refusals || r->has_retired || r->is_wanted)) {
         begin(d);
