@@ -27,6 +27,7 @@ struct disk_pace_mean disk_pace_now(const struct disk_pace *p, uint64_t us, uint
 void disk_pace_wrote(struct disk_pace *p, uint64_t us, uint64_t bytes)
 {
     p->mean = with_write(p, us, bytes);
+    p->is_mean_old = false;
 }
 
 void disk_pace_look(struct disk_pace *p,
@@ -35,7 +36,8 @@ void disk_pace_look(struct disk_pace *p,
                     uint64_t others_us)
 {
     if (p->is_slow) {
-        if (now->us < DISK_PACE_SOUND_US || now->small_us < DISK_PACE_SOUND * others_us) {
+        if (!p->is_mean_old &&
+            (now->us < DISK_PACE_SOUND_US || now->small_us < DISK_PACE_SOUND * others_us)) {
             reached("node: a slow disk has recovered");
             p->is_slow = false;
             p->awaited = 0;
@@ -48,5 +50,6 @@ void disk_pace_look(struct disk_pace *p,
     if (is_much && __builtin_popcount(p->awaited) >= (int)DISK_PACE_AWAITED) {
         reached("node: a group waits for its leader's disk alone");
         p->is_slow = true;
+        p->is_mean_old = true;
     }
 }

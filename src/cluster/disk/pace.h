@@ -44,6 +44,8 @@ struct disk_pace {
     /* private */
     struct disk_pace_mean mean;
     uint32_t awaited; /* one bit per recent sample, the newest in the lowest bit */
+    /* No write has ended since the disk turned slow. The mean lacks all waits for a segment. */
+    bool is_mean_old;
 };
 
 /* Returns a moving average with one more write. */

@@ -60,6 +60,8 @@ TEST(a_slow_disk_recovers_when_it_is_like_the_others)
     struct disk_pace p = {0};
     const uint64_t others_us = 10000;
     look(&p, DISK_PACE_LOOKS, DISK_PACE_LOOKS, SLOW_US, others_us);
+    look(&p, 0, 100, FAST_US, others_us); /* Each wait for a segment begins at the old mean. */
+    disk_pace_wrote(&p, SLOW_US, 0);
     look(&p, 0, 100, DISK_PACE_SOUND * others_us, others_us);
     look(&p, 0, 100, DISK_PACE_SOUND_US, 0);
     CHECK(p.is_slow);
@@ -67,6 +69,7 @@ TEST(a_slow_disk_recovers_when_it_is_like_the_others)
     CHECK(!p.is_slow);
     look(&p, DISK_PACE_LOOKS, DISK_PACE_LOOKS, SLOW_US, 1);
     CHECK(p.is_slow);
+    disk_pace_wrote(&p, FAST_US, 0);
     look(&p, 0, 1, DISK_PACE_SOUND_US - 1, 1); /* fast enough, whatever the others' are like */
     CHECK(!p.is_slow);
     look(&p, DISK_PACE_AWAITED - 1, DISK_PACE_AWAITED - 1, SLOW_US, FAST_US);
@@ -82,6 +85,7 @@ TEST(large_writes_hold_up_others_too)
         disk_pace_look(&p, true, &now, DISK_PACE_SOUND_US / DISK_PACE_SLOW);
     }
     CHECK(p.is_slow);
+    disk_pace_wrote(&p, SLOW_US, 0);
     disk_pace_look(&p, true, &now, DISK_PACE_SOUND_US / DISK_PACE_SLOW);
     CHECK(p.is_slow);
 }
