@@ -112,6 +112,25 @@ static unsigned files_at(struct engine_rocks *e, int level)
     return files;
 }
 
+/* RocksDB takes the end for a part of the range, so it gets a key shortly before that. */
+static void remove_tables_in(struct engine_rocks *e, struct bytes from, struct bytes to)
+{
+    struct buf last = buf_empty(BUF_UNBOUNDED);
+    buf_append_bytes(&last, to);
+    if (last.data[last.size - 1]-- == 0) {
+        last.size--;
+    } else {
+        buf_append_text(&last, "\xff\xff");
+    }
+    struct bytes end = buf_bytes(&last);
+    char *failure = NULL;
+    if (bytes_compare(from, end) <= 0) {
+        rocksdb_delete_file_in_range(e->db, chars(from), from.size, chars(end), end.size, &failure);
+    }
+    (void)rocks_settle(e, failure);
+    buf_deinit(&last);
+}
+
 /*
  * Deletes the table files that lie entirely inside the dropped ranges. One of them may have held
  * the range deletion itself, so that is written again to cover the rows left in other tables. It
@@ -122,9 +141,7 @@ static void remove_tables(struct engine_rocks *e, struct bytes drops)
     struct bytes from;
     struct bytes to;
     for (size_t at = 0; store_drops_next(drops, &at, &from, &to);) {
-        char *failure = NULL;
-        rocksdb_delete_file_in_range(e->db, chars(from), from.size, chars(to), to.size, &failure);
-        (void)rocks_settle(e, failure);
+        remove_tables_in(e, from, to);
     }
     struct omap none = {0};
     struct store_batch again = {.rows = &none, .drops = drops};

@@ -516,6 +516,26 @@ TEST(deleted_rows_give_their_room_back)
     place_deinit(&place);
 }
 
+/* The end of the range is the last row of a table. */
+TEST(a_dropped_range_leaves_the_row_at_its_end)
+{
+    struct place place;
+    struct blob *found = NULL;
+    struct buf drops = buf_empty(KIB);
+    place_init(&place, ENGINE_ROCKS);
+    struct store_engine *engine = place_open(&place);
+    fill(engine, 1, 6, 100);
+    CHECK_EQ(engine->ops->sync(engine), STATUS_OK);
+    compact(engine, bytes_of("", 0));
+    store_drops_append(&drops, bytes_of_text("key 000000"), bytes_of_text("key 000005"));
+    compact(engine, buf_bytes(&drops));
+    CHECK_EQ(engine->ops->read(engine, bytes_of_text("key 000005"), &found), STATUS_OK);
+    blob_unref(found);
+    buf_deinit(&drops);
+    engine->ops->destroy(engine);
+    place_deinit(&place);
+}
+
 /* ---- a full disk ----------------------------------------------------------------------------- */
 
 #define ROW_BYTES (64u * KIB)
