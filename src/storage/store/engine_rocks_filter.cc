@@ -20,6 +20,7 @@ using Ranges = std::vector<std::pair<string, string>>;
 
 struct Filter : CompactionFilter {
     Ranges ranges;
+    bool is_flush = false;
     mutable size_t next = 0; /* Keys ascend, so the ranges before this one have been passed. */
 
     const char *Name() const override
@@ -35,8 +36,9 @@ struct Filter : CompactionFilter {
         if (next == ranges.size() || key.compare(ranges[next].first) < 0) {
             return Decision::kKeep;
         }
+        /* A compaction that skipped whole tables would lose the range deletions in them. */
         *out_until = ranges[next].second;
-        return Decision::kRemoveAndSkipUntil;
+        return is_flush ? Decision::kRemoveAndSkipUntil : Decision::kRemove;
     }
 };
 
@@ -65,6 +67,7 @@ struct Filters : CompactionFilterFactory {
         }
         auto filter = std::make_unique<Filter>();
         filter->ranges = ranges;
+        filter->is_flush = context.reason != TableFileCreationReason::kCompaction;
         return filter;
     }
 };

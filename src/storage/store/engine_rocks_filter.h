@@ -1,7 +1,7 @@
 /*
  * Flushes and compactions copy dropped rows unless their range deletion is among their input, and
- * on a full disk the copy may never fit. This filter makes them skip the ranges that it is told.
- * RocksDB's C interface has none for flushes, and would leave a deletion for each row.
+ * on a full disk the copy may never fit. This filter makes them leave out the ranges that it is
+ * told. RocksDB's C interface has no filters for flushes.
  */
 #ifndef STORE_ENGINE_ROCKS_FILTER_H
 #define STORE_ENGINE_ROCKS_FILTER_H
