@@ -27,6 +27,9 @@
 #define LOST_KEYS_MIN 8192u
 /* Compacting may rewrite the whole store, so that must have at most so much for each lost key. */
 #define LOST_KEY_BYTES (16u * KIB)
+/* A queue may fill and drain all day, so compactions for lost keys take only this part of it. */
+#define LOST_KEYS_TIME_PART 5u
+#define REST_LOOKS_MAX ((uint64_t)LOST_KEYS_TIME_PART * LOOKS_WITH_SPACE_MAX)
 
 void disk_reclaim_recount(struct disk *d)
 {
@@ -83,7 +86,7 @@ static void note_lost_keys(struct disk *d)
         uint64_t lost = *peak - keys;
         if (lost >= MAX(keys, LOST_KEYS_MIN) &&
             lost >= store_disk_bytes(d->store) / LOST_KEY_BYTES) {
-            r->is_wanted = true;
+            r->has_lost_keys = true;
             *peak = keys;
         }
     }
@@ -156,6 +159,7 @@ static void begin(struct disk *d)
     r->is_unknown = false;
     r->has_retired = false;
     r->is_wanted = false;
+    r->has_lost_keys = false;
     r->bytes_deleted = d->stats->bytes_deleted;
     r->databases_flushed = d->stats->databases_flushed;
     r->syncs = store_sync_all(d->store);
@@ -179,8 +183,12 @@ static void begin(struct disk *d)
 static bool is_all_back(struct disk *d)
 {
     struct reclaim *r = &d->reclaim;
-    return (r->is_full || r->looks_alike < LOOKS_WITH_SPACE_MAX) &&
-           store_compact(d->store, &r->drops);
+    if (!r->is_full && r->looks_alike >= LOOKS_WITH_SPACE_MAX) {
+        r->is_for_retired = false;
+        return false;
+    }
+    r->rest_looks = MIN(r->rest_looks + LOST_KEYS_TIME_PART, REST_LOOKS_MAX);
+    return store_compact(d->store, &r->drops);
 }
 
 void disk_reclaim(struct disk *d)
@@ -195,8 +203,9 @@ void disk_reclaim(struct disk *d)
     r->is_full = is_full;
     note_removed_pages(d);
     note_lost_keys(d);
-    if (r->state != RECLAIM_SYNCING &&
-        (r->refusals != d->store->stats.refusals || r->has_retired || r->is_wanted)) {
+    r->rest_looks -= MIN(r->rest_looks, 1);
+    if (r->state != RECLAIM_SYNCING && (r->refusals != d->store->stats.refusals || r->has_retired ||
+                                        r->is_wanted || (r->has_lost_keys && r->rest_looks == 0))) {
         begin(d);
     }
     switch (r->state) {
