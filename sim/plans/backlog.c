@@ -36,6 +36,7 @@
 #define LEASE_END_US (LEASE_US + SECOND_US)
 /* All times begin anew this long after a node has gone, because a new leader's leases do. */
 #define FAILOVER_US (1500 * MS_US)
+#define SLOW_LEADER_US SECOND_US
 
 /* Each node has two of either kind. The first ones die, and a lock of those also has a waiter. */
 #define ZK_COUNT (BYSTANDER_DEATHS + 2 * NODES)
@@ -191,6 +192,14 @@ static uint64_t travel_us(const struct story *s)
                                                  : 0;
 }
 
+/* Balancing may make the slow follower the leader. Then each few rows that it reads are a stall. */
+static uint64_t stall_us(const struct story *s)
+{
+    bool leads_slowly = s->slow != NULL && s->kind.bottleneck == BOTTLENECK_DISK &&
+                        watch_leader(&s->run->watch, ZK_GROUP) == s->slow->index;
+    return leads_slowly ? SLOW_LEADER_US : 0;
+}
+
 static void note_wait(struct story *s, enum miss miss, unsigned node, uint64_t since_us)
 {
     uint64_t from_us = MAX(since_us, s->excused_us);
@@ -199,8 +208,10 @@ static void note_wait(struct story *s, enum miss miss, unsigned node, uint64_t s
     bool is_end = miss == MISS_SESSION_STAYS || miss == MISS_EVENT || miss == MISS_LOCK_STAYS ||
                   miss == MISS_GRANT;
     uint64_t limit_us = misses[miss].limit_us;
-    bool is_missed = us > limit_us && !excuse_if(EXCUSE_LEASE_BEHIND_VALUES,
-                                                 is_end && us <= limit_us + travel_us(s));
+    bool is_missed =
+        us > limit_us &&
+        !excuse_if(EXCUSE_LEASE_BEHIND_VALUES, is_end && us <= limit_us + travel_us(s)) &&
+        !excuse_if(EXCUSE_LEADER_STALLS, is_end && us <= limit_us + stall_us(s));
     note(s, miss, node, is_missed);
 }
 
