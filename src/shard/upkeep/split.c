@@ -14,6 +14,10 @@
 #define HOLD_TRIPS 6u
 /* A chore that outlasts an attempt is a long one, so writes then pass for so many holds. */
 #define CHORE_PAUSE_HOLDS 6u
+/* Large transactions that outlast so many attempts prolong the next, to so many holds (SPLIT-26).
+ */
+#define LARGE_FAILURES 4u
+#define LARGE_HOLDS 8u
 /* No attempt begins while more pages wait for their removal, as it would hold writes for long. */
 #define GARBAGE_PAGES_MAX 16384u
 /* Leases move in one turn, at about 10 µs each. Many more would cost the nodes an election. */
@@ -94,6 +98,7 @@ void shard_split(struct shard *s, const struct split_order *order)
         propose(s, order);
         return;
     }
+    a->began_us = now_us;
     a->until_us = now_us + hold_us(s);
     if (is_divisible(s, order->border) && !shard_has_much_garbage(s) &&
         lock_table_rows(s->state.locks) - shard_lock_counts(s).zk_sessions <= LEASES_MAX) {
@@ -113,6 +118,17 @@ void shard_split_forget(struct shard *s)
     s->split = (struct split_attempt){0};
 }
 
+/* Their further pieces pass the hold, and no new one begins. So each piece brings the end nearer.
+ */
+static void await_large_transactions(struct shard *s, uint64_t now_us)
+{
+    struct split_attempt *a = &s->split;
+    if (a->failures >= LARGE_FAILURES && a->hold == SPLIT_HOLDS_VOTES &&
+        participant_has_pieces(s->state.participant) && lock_queue_expects_votes(s)) {
+        a->until_us = MIN(now_us + hold_us(s), a->began_us + LARGE_HOLDS * hold_us(s));
+    }
+}
+
 void shard_split_flush(struct shard *s)
 {
     struct split_attempt *a = &s->split;
@@ -123,12 +139,17 @@ void shard_split_flush(struct shard *s)
     if (shard_page_counts(s).chores > 0) {
         a->hold = SPLIT_HOLDS_WRITES;
     }
+    await_large_transactions(s, now_us);
     if (is_at_rest(s) && !lock_queue_expects_votes(s) &&
         (a->hold == SPLIT_HOLDS_VOTES || s->proposals.applied == s->proposals.last)) {
         propose(s, &a->order);
         a->until_us = 0;
+        a->failures = 0;
     } else if (now_us >= a->until_us) {
         reached("split: the group has not come to rest");
+        bool was_short = a->failures < LARGE_FAILURES;
+        a->failures =
+            was_short && participant_has_pieces(s->state.participant) ? a->failures + 1 : 0;
         a->until_us =
             now_us + (shard_page_counts(s).chores > 0 ? CHORE_PAUSE_HOLDS : 1) * hold_us(s);
     } else {

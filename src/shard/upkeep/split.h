@@ -39,6 +39,8 @@ struct split_attempt {
     struct split_order order;
     enum split_hold hold; /* Invariant: a hold has an end, and an order with a border. */
     uint64_t until_us;    /* the end of the hold, or of the rest after it */
+    uint64_t began_us;    /* of the hold */
+    unsigned failures;    /* holds in a row at whose end a large transaction was open */
     uint64_t proposal;    /* number of the last one with a SPLIT */
 };
 

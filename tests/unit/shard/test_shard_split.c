@@ -158,6 +158,36 @@ TEST(an_attempt_ends_its_hold)
     stop();
 }
 
+/* Returns the length of the next hold, while one transaction sends a piece every 100 ms. */
+static unsigned hold_ms_amid_pieces(uint32_t *inout_piece)
+{
+    unsigned held_ms = 0;
+    for (; held_ms == 0 || shard_is_splitting(parent.shard); fake_env_advance(&parent.env, 100)) {
+        struct ask a;
+        struct work k;
+        work_init(&k);
+        work_add(&k, 0, "SET a 1");
+        k.work.flags = TXN_IS_LARGE;
+        k.work.piece = ++*inout_piece;
+        ask_work(&parent, &a, COMMAND_ID_TXNPREPARE, &k, 1 + k.work.piece);
+        work_deinit(&k);
+        ask_split(&order);
+        buf_deinit(&a.reply);
+        held_ms += shard_is_splitting(parent.shard) ? 100 : 0;
+    }
+    return held_ms;
+}
+
+TEST(every_fifth_attempt_outlasts_a_large_transaction)
+{
+    uint32_t piece = 0;
+    start();
+    for (unsigned attempt = 1; attempt <= 6; attempt++) {
+        CHECK_EQ(hold_ms_amid_pieces(&piece), attempt == 5 ? 4000 : 500);
+    }
+    stop();
+}
+
 TEST(no_split_while_pages_cross_the_border)
 {
     start();
