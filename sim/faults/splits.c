@@ -9,7 +9,9 @@
 #define STRIKE_PER_MILLE 400 /* for each turn in a step, so that not only its first is hit */
 #define CUT_US_MAX (6 * SECOND_US)
 #define JOB_OPERATIONS_MAX 5u
-#define PAUSE_TRIPS 4u /* The followers apply SPLIT, and then the child holds an election. */
+/* An attempt holds votes for six. Then the followers apply SPLIT, and the child holds an election.
+ */
+#define PAUSE_TRIPS 10u
 #define PAUSE_US_MAX SECOND_US
 
 static const struct watch *watch_of(const struct splitter *s)
@@ -201,6 +203,14 @@ static void strike(struct splitter *s, struct sim_env *e, unsigned steps)
     }
 }
 
+/* Between two attempts nothing waits for the split. */
+static bool is_between_attempts(const struct sim_env *e, const struct map_group *plan)
+{
+    struct node_group parent;
+    node_group(e->node, plan->parent, &parent);
+    return parent.is_leader && !parent.is_splitting && parent.range.end > plan->border;
+}
+
 void splitter_turned(struct splitter *s, struct sim_env *e)
 {
     bool is_watched = s->is_on && sim_env_is_running(e) && node_group_count(e->node) > 0;
@@ -220,7 +230,7 @@ void splitter_turned(struct splitter *s, struct sim_env *e)
     }
     unsigned steps = steps_of(e, plan);
     if (watch_leader(watch_of(s), node_map(e->node)->group_count) != WATCH_NOBODY ||
-        (steps >> SPLIT_STEP_CHILD_LEADER & 1) != 0) {
+        (steps >> SPLIT_STEP_CHILD_LEADER & 1) != 0 || is_between_attempts(e, plan)) {
         s->applied_us = 0;
     } else if ((steps >> SPLIT_STEP_PROPOSER & 1) != 0 && s->applied_us == 0) {
         s->applied_us = e->world->now_us;
