@@ -54,8 +54,8 @@ struct reclaim {
     uint64_t flushes;  /* stats.databases_flushed then */
     /* These are the most keys that each database has had since its deletions were compacted. */
     uint64_t peak_keys[LIMIT_DATABASES];
-    bool has_lost_keys;  /* A database has, since reclaiming last began. */
-    uint64_t rest_looks; /* For so many checks that is no reason to begin. */
+    bool has_lost_keys;  /* A database has lost most of its keys since reclaiming last began. */
+    uint64_t rest_looks; /* For so many more checks, lost keys begin no reclaiming. */
 };
 
 /* This is the state of allowance.c. */

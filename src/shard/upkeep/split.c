@@ -14,9 +14,9 @@
 #define HOLD_TRIPS 6u
 /* A chore that outlasts an attempt is a long one, so writes then pass for so many holds. */
 #define CHORE_PAUSE_HOLDS 6u
-/* Large transactions that outlast so many attempts prolong the next, to so many holds (SPLIT-26).
- */
+/* Large transactions that have outlasted so many attempts prolong the next one (SPLIT-26). */
 #define LARGE_FAILURES 4u
+/* That attempt lasts for at most so many holds. */
 #define LARGE_HOLDS 8u
 /* No attempt begins while more pages wait for their removal, as it would hold writes for long. */
 #define GARBAGE_PAGES_MAX 16384u
@@ -118,8 +118,7 @@ void shard_split_forget(struct shard *s)
     s->split = (struct split_attempt){0};
 }
 
-/* Their further pieces pass the hold, and no new one begins. So each piece brings the end nearer.
- */
+/* Open ones send their further pieces, but no new one begins. So the wait has an end. */
 static void await_large_transactions(struct shard *s, uint64_t now_us)
 {
     struct split_attempt *a = &s->split;
