@@ -129,8 +129,9 @@ struct DiskFiles : FileSystemWrapper {
                           uint64_t *out,
                           IODebugContext *d) override
     {
-        *out = UINT64_MAX;
-        return files.assumes_space ? IOStatus::OK() : target()->GetFreeSpace(path, o, out, d);
+        IOStatus s = target()->GetFreeSpace(path, o, out, d);
+        *out = files.assumes_space ? UINT64_MAX : *out;
+        return s;
     }
     IOStatus DeleteFile(const string &path, const IOOptions &o, IODebugContext *d) override
     {
