@@ -8,6 +8,7 @@
 
 import base64
 import hashlib
+import select
 import socket
 import struct
 from collections import namedtuple
@@ -264,7 +265,21 @@ class Client:
             self.xid += 1
             self.pending.append((FIXED_XIDS.get(opcode, self.xid), opcode))
             packets.append(sized(i32(*self.pending[-1]) + body))
-        self.socket.sendall(b"".join(packets))
+        rest = memoryview(b"".join(packets))
+        while rest:
+            self.wait_for_room()
+            rest = rest[self.socket.send(rest) :]
+
+    def wait_for_room(self):
+        """ZooKeeper refuses a packet by shutting the socket down, and may close it much later.
+        If its buffer is full by then, no reset comes, and a plain `sendall` would wait."""
+        poll, seconds = select.poll(), self.socket.gettimeout()
+        poll.register(self.socket, select.POLLOUT | select.POLLRDHUP)
+        events = poll.poll(seconds and seconds * 1000)
+        if not events:
+            raise TimeoutError("the server takes no more")
+        if not events[0][1] & select.POLLOUT:
+            raise EOFError("connection closed")
 
     def receive(self):
         """Returns the next reply, or None after an event."""
