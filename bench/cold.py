@@ -18,7 +18,8 @@ import shlex
 import sys
 import time
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path
 from statistics import median
 from typing import Callable, NamedTuple
 
@@ -193,13 +194,25 @@ def confined(system: System, mib: int) -> Iterator[None]:
         path.rmdir()
 
 
+def read_files(folder: Path) -> None:
+    """Some kernels evict idle pages although memory is free, as while the others have their turn."""
+    space = bytearray(MIB)
+    for path in folder.rglob("*.sst"):
+        with suppress(FileNotFoundError), open(path, "rb", buffering=0) as file:
+            while file.readinto(space):
+                pass
+
+
 class Stored(Loaded):
     """Counts what a server writes. What it does between two runs is charged to the second."""
 
     written = 0
+    is_confined = False
 
     def measure(self, cell: AnyCell, requests: int) -> Figures:
         assert isinstance(cell, Drawn)
+        if not self.is_confined:
+            read_files(self.system.folder)
         figures = self.client.draw(self.system, cell, requests, LOADING_SECONDS_MAX)
         if cell.order == "shuffled" and isinstance(self.system, Dougong):
             time.sleep(LULL_SECONDS)
@@ -253,9 +266,10 @@ def run_data(data: Data, kinds: list[type[System]], options: argparse.Namespace)
     cells, loaded = [goals[0].cell for goals in sets], {strings}
     with ExitStack() as stack:
         systems = stack.enter_context(running([k for k in kinds if not issubclass(k, Bare)], 1))
-        for system in systems if options.memory_mib else []:
-            stack.enter_context(confined(system, options.memory_mib))
         servers = [Stored(system, client) for system in systems]
+        for own in servers if options.memory_mib else []:
+            stack.enter_context(confined(own.system, options.memory_mib))
+            own.is_confined = True
         filled = [own for own in servers if own.name != SyncingKvrocks.name]
         for own in filled:
             result.runs[strings.name, own.name] = [own.load(strings)]
