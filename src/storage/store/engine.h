@@ -98,6 +98,8 @@ struct store_engine_ops {
      * is NULL if the engine needs no compaction.
      */
     bool (*compact)(struct store_engine *e, struct bytes drops);
+    /* Worker: rewrites one table. Call it while wants_rewrite is set, but not beside compact. */
+    void (*rewrite)(struct store_engine *e);
     /* Loop: opens a snapshot of all writes passed to written(), and maybe the one in progress. */
     struct store_engine_snapshot *(*snapshot_open)(struct store_engine *e);
     void (*snapshot_close)(struct store_engine *e, struct store_engine_snapshot *snapshot);
@@ -113,6 +115,7 @@ struct store_engine {
     const struct store_engine_ops *ops;
     _Atomic uint64_t borrowed_bytes; /* The row cache must leave this much to the engine. */
     _Atomic bool holds_compactions;  /* It takes effect with the next write. */
+    _Atomic bool wants_rewrite;      /* It has tables whose format no longer suits its size. */
 };
 
 /* Appends a key to a key list, as a little-endian u32 size followed by the bytes. */

@@ -7,6 +7,7 @@
 #include "security/cipher/cipher.h"
 #include "storage/store/engine.h"
 #include "storage/store/engine_rocks_files.h"
+#include "storage/store/engine_rocks_formats.h"
 
 #define FAILURE_BYTES 512u
 
@@ -20,6 +21,8 @@ struct rocks_growth {
     uint64_t flushed_bytes;
     uint64_t table_bytes;
     uint64_t table_bytes_max;
+    unsigned overfull_writes;
+    bool is_partitioned; /* Filters and indexes of new tables are. */
     _Atomic bool is_cold;
 };
 
@@ -34,6 +37,7 @@ struct engine_rocks {
     rocksdb_t *db;
     rocksdb_options_t *options;
     struct rocks_files *files;
+    struct rocks_formats *formats;
     struct cipher_key data_key;
     rocksdb_cache_t *cache;
     _Atomic bool exceeds_cache;         /* Filters and indexes are larger than that. */
@@ -87,6 +91,7 @@ void rocks_options_init(struct engine_rocks *e, const struct store_rocks_options
 void rocks_set_option(struct engine_rocks *e, const char *name, const char *value);
 /* Fits the options to the size of the store. It may block. */
 void rocks_adapt(struct engine_rocks *e);
+void rocks_rewrite(struct store_engine *base);
 
 /* Call this when a write or sync got NO_SPACE. It pauses compactions until rocks_compact. */
 void rocks_make_way(struct engine_rocks *e);

@@ -16,6 +16,15 @@
 /* These estimate the memory for filters and indexes, with a third to spare. */
 #define FILTER_BYTES_PER_ROW 3u
 #define INDEX_PART 128u
+/* They become whole again when the store has shrunk to this part of what allows that. */
+#define WHOLE_AGAIN_PART 2u
+/*
+ * Long keys make indexes larger than estimated. If they fill the cache at so many writes in a row,
+ * which a passing large block does not, tables are partitioned until the next start.
+ */
+#define OVERFULL_WRITES 8u
+/* Many tables are smaller than they may be, so only this part of the open files is counted on. */
+#define OPEN_PART 2u
 /* Only one in so many keys of an index is written in full, which halves its size. */
 #define INDEX_RESTART_KEYS 4
 /* This part of a memtable is a filter, which spares new keys the search of its skip list. */
@@ -81,10 +90,6 @@ static rocksdb_cache_t *cache_create(uint64_t bytes)
     return cache;
 }
 
-/*
- * Filters and indexes are partitioned. Those of a whole table have up to a MiB, which each read
- * would fetch anew once they do not all fit into the cache.
- */
 static void set_tables(rocksdb_options_t *options, rocksdb_cache_t *cache)
 {
     rocksdb_block_based_table_options_t *tables = rocksdb_block_based_options_create();
@@ -214,17 +219,51 @@ void rocks_set_option(struct engine_rocks *e, const char *name, const char *valu
     rocksdb_free(failure);
 }
 
+/*
+ * A table's whole filter and index have up to a MiB, which a read would fetch anew if they did not
+ * all fit into the cache, or if the table had to be opened again.
+ */
+static void adapt_format(struct engine_rocks *e, uint64_t wanted_bytes, uint64_t disk_bytes)
+{
+    struct rocks_growth *g = &e->growth;
+    uint64_t part = g->is_partitioned ? WHOLE_AGAIN_PART : 1;
+    uint64_t tables_max = (uint64_t)rocksdb_options_get_max_open_files(e->options) / OPEN_PART;
+    uint64_t pinned_max = g->cache_bytes + g->spare_bytes;
+    if (g->overfull_writes < OVERFULL_WRITES) {
+        bool is_overfull = rocksdb_cache_get_pinned_usage(e->cache) >= pinned_max;
+        g->overfull_writes = is_overfull ? g->overfull_writes + 1 : 0;
+    }
+    bool is_partitioned = g->overfull_writes == OVERFULL_WRITES ||
+                          wanted_bytes > pinned_max / part ||
+                          disk_bytes / g->table_bytes > tables_max / part;
+    rocks_formats_set_whole(e->formats, !is_partitioned);
+    if (is_partitioned != g->is_partitioned) {
+        g->is_partitioned = is_partitioned;
+        atomic_store(&e->base.wants_rewrite, is_partitioned);
+    }
+}
+
+void rocks_rewrite(struct store_engine *base)
+{
+    if (!rocks_formats_rewrite(rocks_of(base)->formats, rocks_of(base)->db)) {
+        atomic_store(&base->wants_rewrite, false);
+    }
+}
+
 /* A filter or an index that is not cached costs each read of its rows another block. */
 static void adapt_cache(struct engine_rocks *e, uint64_t disk_bytes)
 {
     struct rocks_growth *g = &e->growth;
     uint64_t rows = rocks_property(&e->base, "rocksdb.estimate-num-keys");
     uint64_t wanted = rows * FILTER_BYTES_PER_ROW + disk_bytes / INDEX_PART;
-    uint64_t borrowed = MIN(wanted - MIN(wanted, g->cache_bytes), g->spare_bytes);
+    /* Deleted rows do not count as rows, but stay in the filters until they are compacted. */
+    uint64_t needed = MAX(wanted, rocksdb_cache_get_pinned_usage(e->cache));
+    uint64_t borrowed = MIN(needed - MIN(needed, g->cache_bytes), g->spare_bytes);
     if (atomic_exchange(&e->base.borrowed_bytes, borrowed) != borrowed) {
         rocksdb_cache_set_capacity(e->cache, (size_t)(g->cache_bytes + borrowed));
     }
     atomic_store(&e->exceeds_cache, wanted / 3 * 2 > g->cache_bytes + borrowed);
+    adapt_format(e, wanted, disk_bytes);
 }
 
 void rocks_adapt(struct engine_rocks *e)
@@ -235,7 +274,6 @@ void rocks_adapt(struct engine_rocks *e)
     }
     uint64_t bytes = rocks_property(&e->base, "rocksdb.live-sst-files-size");
     rocks_update_pause(e);
-    adapt_cache(e, bytes);
     if (g->is_cold ? bytes < g->cold_bytes / WARM_PART : bytes > g->cold_bytes) {
         g->is_cold = !g->is_cold;
         rocks_set_option(e, "bottommost_compression", g->is_cold ? "kZSTD" : "kLZ4Compression");
@@ -246,5 +284,6 @@ void rocks_adapt(struct engine_rocks *e)
         (void)snprintf(text, sizeof text, "%" PRIu64, g->table_bytes);
         rocks_set_option(e, "target_file_size_base", text);
     }
+    adapt_cache(e, bytes);
     atomic_store(&e->is_steered, false);
 }

@@ -23,6 +23,7 @@ store_lib = static_library(
         'engine_rocks_files.cc',
         'engine_rocks_filter.cc',
         'engine_rocks_flush.cc',
+        'engine_rocks_formats.cc',
         'engine_rocks_options.c',
         'engine_rocks_orphans.c',
         'engine_rocks_tables.cc',

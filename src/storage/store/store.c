@@ -204,8 +204,8 @@ static enum status answer(struct blob *value, struct blob **out_value)
 static enum status get_without_waiting(struct store *s, struct bytes key, struct blob **out_value)
 {
     const struct store_engine_ops *ops = s->engine->ops;
-    if (ops->try_read == NULL || s->turn_read_us >= STORE_TURN_READ_US ||
-        s->options.is_read_on_loop == NULL || !s->options.is_read_on_loop(key)) {
+    if (ops->try_read == NULL || s->options.loop_read_us == NULL ||
+        s->turn_read_us >= s->options.loop_read_us(s->options.owner, key)) {
         return ops->get(s->engine, key, out_value);
     }
     uint64_t began_us = env_now_us(s->env);

@@ -36,8 +36,6 @@
 #define STORE_WRITE_BACK_BYTES_MIN (1u * MIB)
 #define STORE_WRITE_BACK_ROW_BYTES 256u
 #define STORE_CACHE_BYTES_DEFAULT (64u * MIB)
-/* In one turn, the loop reads from the page cache for this long. Workers get the other rows. */
-#define STORE_TURN_READ_US 500u
 #define STORE_PREFETCH_MAX 32u
 /* Applying should stop once this much was written in one turn, or sits in the write buffer. */
 #define STORE_TURN_BYTES_MAX LIMIT_VALUE_BYTES
@@ -78,8 +76,11 @@ struct store_options {
     /* Returns true for keys that store_get may be called with. Other rows are kept out of the row
      * cache. NULL means all keys. */
     bool (*is_read)(struct bytes key);
-    /* Returns true for rows that the loop reads from the kernel's page cache itself. NULL: none. */
-    bool (*is_read_on_loop)(struct bytes key);
+    /*
+     * The loop itself reads a row from the kernel's page cache, unless such reads have taken this
+     * long in the turn. Workers get the other rows, and all of them if this is NULL.
+     */
+    uint64_t (*loop_read_us)(void *owner, struct bytes key);
     /*
      * This optional callback runs right before the write buffer is frozen for a write-back; the
      * owner should store_put the rows that describe its state. If is_sync, a sync begins with this
@@ -161,6 +162,7 @@ struct store {
     bool is_compact;          /* The last compact call found nothing left to free. */
     struct buf compact_drops; /* dropped ranges for the compact call */
     uint64_t compact_syncs;   /* stats.syncs when compact_work was submitted */
+    uint64_t rewrite_us;      /* The engine's next table is rewritten no earlier. */
     enum status write_back_status;
     enum status sync_status;
     /* These wait for space or for holds_write_back. store_flush retries them from retry_us on. */

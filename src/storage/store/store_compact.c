@@ -1,6 +1,9 @@
-/* This file frees the disk space that deleted rows still occupy in the engine. */
+/* This file has the engine rewrite tables: to free the space of deleted rows, or for its reads. */
 #include "base/assert.h"
 #include "storage/store/store_internal.h"
+
+/* This pause between two tables gives store_compact, and a node that stops, their turn. */
+#define REWRITE_PAUSE_US SECOND_US
 
 static void compact_run(struct env_work *work)
 {
@@ -39,6 +42,29 @@ bool store_compact(struct store *s, struct buf *drops)
     s->compact_work = (struct env_work){.run = compact_run, .done = compact_done};
     env_work_submit(s->env, &s->compact_work);
     return false;
+}
+
+static void rewrite_run(struct env_work *work)
+{
+    struct store *s = container_of(work, struct store, compact_work);
+    s->engine->ops->rewrite(s->engine);
+}
+
+static void rewrite_done(struct env_work *work)
+{
+    struct store *s = container_of(work, struct store, compact_work);
+    s->is_compacting = false;
+    s->rewrite_us = env_now_us(s->env) + REWRITE_PAUSE_US;
+}
+
+void store_rewrite_flush(struct store *s)
+{
+    if (s->engine->wants_rewrite && !s->is_compacting && !s->engine->holds_compactions &&
+        !store_lacks_space(s) && env_now_us(s->env) >= s->rewrite_us) {
+        s->is_compacting = true;
+        s->compact_work = (struct env_work){.run = rewrite_run, .done = rewrite_done};
+        env_work_submit(s->env, &s->compact_work);
+    }
 }
 
 void store_hold_compactions(struct store *s, bool is_held)

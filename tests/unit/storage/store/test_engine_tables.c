@@ -3,6 +3,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include "base/endian.h"
 #include "base/prng.h"
 #include "engines.h"
 #include "harness.h"
@@ -73,6 +74,7 @@ TEST(filters_and_indexes_are_cached_and_data_is_not)
     struct place place;
     struct store_engine *e = open_warm(&place);
     missed_every = 0;
+    rocks_of(e)->growth.cache_bytes = 0; /* Tables are then partitioned. */
     write_rows(e, ROWS, 1000, 1);
     rocksdb_compact_range(rocks_of(e)->db, NULL, 0, NULL, 0);
     rocksdb_cache_set_capacity(rocks_of(e)->cache, 0);
@@ -89,6 +91,7 @@ TEST(a_missed_block_shows_no_older_row_and_no_error)
 {
     struct place place;
     struct store_engine *e = open_warm(&place);
+    rocks_of(e)->growth.cache_bytes = 0;
     write_rows(e, ROWS, 100, 1);
     rocksdb_compact_range(rocks_of(e)->db, NULL, 0, NULL, 0);
     rocksdb_cache_set_capacity(rocks_of(e)->cache, 0);
@@ -113,6 +116,80 @@ TEST(a_large_block_is_left_to_a_worker)
     missed_every = 0;
     write_rows(e, 10, 16 * KIB, 1);
     CHECK_EQ(try_rows(e, 10, 1), 0u);
+    e->ops->destroy(e);
+    place_deinit(&place);
+}
+
+/* ---- formats --------------------------------------------------------------------------------- */
+
+/* Each of these rows is a block, and takes a quarter of its key's size in the index. */
+#define LONG_ROWS 2000u
+#define LONG_KEY_BYTES (8u * KIB)
+
+static struct bytes long_key(unsigned number)
+{
+    static uint8_t key[LONG_KEY_BYTES];
+    struct prng noise;
+    prng_init(&noise, 1);
+    for (size_t at = 0; at < sizeof key; at += sizeof(uint64_t)) {
+        put_u64_le(key + at, prng_next(&noise));
+    }
+    put_u32_be(key + sizeof key - sizeof(uint32_t), number);
+    return bytes_of(key, sizeof key);
+}
+
+static void write_long_rows(struct store_engine *e, unsigned first, unsigned step)
+{
+    struct omap rows = {0};
+    for (unsigned i = first; i < LONG_ROWS; i += step) {
+        omap_put(&rows, long_key(i), blob_copy(bytes_of(&i, sizeof i)));
+    }
+    CHECK_EQ(e->ops->write(e, &(struct store_batch){.rows = &rows}), STATUS_OK);
+    omap_deinit(&rows);
+}
+
+static uint64_t pinned_after_reads(struct store_engine *e)
+{
+    for (unsigned i = 0; i < LONG_ROWS; i += 7) {
+        struct blob *value = NULL;
+        CHECK_EQ(e->ops->read(e, long_key(i), &value), STATUS_OK);
+        CHECK(bytes_equal(blob_bytes(value), bytes_of(&i, sizeof i)));
+        blob_unref(value);
+    }
+    return rocksdb_cache_get_pinned_usage(rocks_of(e)->cache);
+}
+
+TEST(whole_indexes_are_pinned_until_they_no_longer_fit_and_are_then_rewritten)
+{
+    struct place place;
+    place_init(&place, ENGINE_ROCKS);
+    place.cache_bytes = 32 * MIB;
+    place.table_bytes = MIB / 4;
+    struct store_engine *e = place_open(&place);
+    for (unsigned half = 0; half < 2; half++) {
+        write_long_rows(e, half, 2);
+        CHECK_EQ(e->ops->sync(e), STATUS_OK);
+    }
+    rocksdb_compact_range(rocks_of(e)->db, NULL, 0, NULL, 0);
+    uint64_t whole = pinned_after_reads(e);
+    CHECK(whole > LONG_ROWS * LONG_KEY_BYTES / 4 && !e->wants_rewrite);
+    e->ops->destroy(e);
+
+    place.cache_bytes = 4 * MIB;
+    e = place_open(&place);
+    CHECK(pinned_after_reads(e) < whole * 3 / 4);
+    for (unsigned writes = 0; !e->wants_rewrite; writes++) {
+        CHECK(writes < 20);
+        write_long_rows(e, 0, LONG_ROWS);
+    }
+    for (unsigned steps = 0; e->wants_rewrite; steps++) {
+        CHECK(steps < 200);
+        e->ops->rewrite(e);
+    }
+    write_long_rows(e, 0, LONG_ROWS);
+    CHECK(rocks_of(e)->growth.is_partitioned);
+    (void)pinned_after_reads(e);
+    CHECK(!rocks_formats_rewrite(rocks_of(e)->formats, rocks_of(e)->db));
     e->ops->destroy(e);
     place_deinit(&place);
 }
