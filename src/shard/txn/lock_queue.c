@@ -229,6 +229,15 @@ static struct obstacle obstacle_of(struct shard *s, const struct txn_work *work)
     return o;
 }
 
+/* Once large transactions have outlasted an attempt to split, only the open ones go on. */
+static bool is_too_late_for_split(const struct shard *s, const struct txn_work *work)
+{
+    struct txn_id head = txn_head_of(&work->id, work->piece);
+    struct txn_id piece;
+    return s->split.hold != SPLIT_HOLDS_NONE && s->split.failures > 0 &&
+           !participant_next_piece(s->state.participant, &head, 0, &piece);
+}
+
 static bool must_yield(struct shard *s, const struct shard_command *c, uint32_t databases)
 {
     struct txn_work work = lock_queue_prepare_of(s, c->command);
@@ -241,6 +250,9 @@ static bool must_yield(struct shard *s, const struct shard_command *c, uint32_t 
     bool is_held = holds_votes(s);
     if (shard_locks_databases(&work) && s->options.group != 1) {
         return is_held; /* The writes that it passes wait for reservations, which it passes too. */
+    }
+    if (is_too_late_for_split(s, &work)) {
+        return true;
     }
     /* The writes that a piece would give way to may wait for its own transaction (PIECE-2). */
     return (would_overtake(s, c, databases) || is_held) &&
