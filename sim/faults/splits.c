@@ -9,8 +9,7 @@
 #define STRIKE_PER_MILLE 400 /* for each turn in a step, so that not only its first is hit */
 #define CUT_US_MAX (6 * SECOND_US)
 #define JOB_OPERATIONS_MAX 5u
-/* An attempt holds votes for six. Then the followers apply SPLIT, and the child holds an election.
- */
+/* An attempt holds votes for six round trips. Then come SPLIT and the child's election. */
 #define PAUSE_TRIPS 10u
 #define PAUSE_US_MAX SECOND_US
 

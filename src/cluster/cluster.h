@@ -209,8 +209,6 @@ struct split_steps {
     uint32_t epoch_born; /* the last split that is known to have taken place */
     uint32_t epoch;      /* The rest is about this one. */
     uint32_t age_ms;     /* counted in ticks since this node has learned of it */
-    uint64_t syncs;      /* The node is ready after so many syncs; 0 until the child has begun. */
-    uint32_t rounds;     /* syncs that it has asked for */
     uint64_t index_due;  /* The parent had committed this at the age due_since_ms; or 0. */
     uint32_t due_since_ms;
     uint32_t current_until_ms; /* Up to this age, the parent's replica counts as keeping up. */
@@ -571,6 +569,8 @@ uint32_t cluster_level_possible(const struct cluster *c);
 bool cluster_lacks_level(const struct cluster *c, uint32_t level);
 /* Returns true if all nodes understand a higher level than the cluster has, so it will rise. */
 bool cluster_level_rises(const struct cluster *c);
+/* Returns true if the group has a replica here that the newest map still has. */
+bool cluster_keeps_replica(const struct cluster *c, uint32_t group);
 /* Returns true while writes should wait for LEVEL_TERM_FLOOR. */
 bool cluster_awaits_floor(struct cluster *c);
 /* Lists the nodes that keep the cluster below this build's newest level; returns their count. */

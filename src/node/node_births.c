@@ -124,11 +124,23 @@ static bool is_unborn(const struct map *map, const struct replica *r)
            replica_placed(replica_id(r)) == map->groups[replica_group(r)].epoch;
 }
 
-/* The sync lets the two groups replay independently: the parent never goes back before SPLIT. */
+/*
+ * Returns true if a restart would make the birth state again before it meets any later record, so
+ * that the child need not wait for a sync. On a full disk it does wait: that sync may succeed only
+ * after the parent has moved away, and an adopted state would keep the parent here (SPLIT-27).
+ */
+static bool log_birth(struct node *node, uint32_t parent, const struct state_row *row)
+{
+    return cluster_keeps_replica(&node->cluster, parent) && !disk_is_full(&node->disk) &&
+           !store_lacks_space(&node->store) &&
+           replica_log_applied(node->groups[parent].replica, row->base.index);
+}
+
 static void settle(struct node *node, const struct loan *loan)
 {
     const struct map *durable = node->cluster.identity.map;
     struct replica *r = node->groups[loan->child].replica;
+    bool is_synced = node->store.stats.syncs >= loan->syncs;
     struct state_row row;
     enum status status = decode_last(&loan->birth, &row);
     ensure(status == STATUS_OK);
@@ -138,10 +150,15 @@ static void settle(struct node *node, const struct loan *loan)
     const struct map_replica *own =
         map_replica(durable, loan->child, node->cluster.identity.number);
     if (own == NULL || own->placed != row.split_epoch || (r != NULL && replica_applied(r) > 0)) {
-        reached("split: birth dropped");
-        drop(node, loan->child, GENERATION_BIRTH, &row);
-    } else if (is_unborn(durable, r)) {
-        const struct replica *parent = node->groups[durable->groups[loan->child].parent].replica;
+        if (is_synced) {
+            reached("split: birth dropped");
+            drop(node, loan->child, GENERATION_BIRTH, &row);
+        }
+        return;
+    }
+    uint32_t group = durable->groups[loan->child].parent;
+    if (is_unborn(durable, r) && (is_synced || log_birth(node, group, &row))) {
+        const struct replica *parent = node->groups[group].replica;
         reached("split: child adopted");
         replica_adopt(r, GENERATION_BIRTH, &row.base, parent != NULL && replica_is_leader(parent));
         node_update_route(node, loan->child);
@@ -154,8 +171,7 @@ void node_births_flush(struct node *node)
         return;
     }
     loans_each(loan, &node->loans) {
-        if (loan->birth.count > 0 && node->store.stats.syncs >= loan->syncs &&
-            !node->env->is_halted) {
+        if (loan->birth.count > 0 && !node->env->is_halted) {
             settle(node, loan);
         }
     }

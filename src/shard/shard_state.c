@@ -471,6 +471,7 @@ enum status shard_restore(void *owner,
         drop_state(s);
     }
     if (to.loan != NULL) {
+        to.loan->is_adopted = true;
         omap_deinit(&to.loan->birth);
     }
     if (to.row.level >= LEVEL_SPLITS) {

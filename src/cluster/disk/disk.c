@@ -143,9 +143,24 @@ static uint64_t garbage_oldest(void *owner)
     return log_segment_oldest(d->log);
 }
 
+/* The entries that make a birth state must stay before the record that adopts it (SPLIT-27). */
+static bool keeps_all_segments(const struct disk *d)
+{
+    for (size_t i = 0; i < d->loans->count; i++) {
+        if (loans_needs_replay(d->loans, &d->loans->list[i])) {
+            reached("split: the log stays for a birth state");
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool garbage_is_covered(void *owner, uint64_t segment)
 {
     struct disk *d = owner;
+    if (keeps_all_segments(d)) {
+        return false;
+    }
     for (uint32_t g = 0; g < d->group_count; g++) {
         const struct replica *r = d->groups[g].replica;
         if (r != NULL && log_segment_top(d->log, segment, (uint16_t)g) > replica_synced_index(r)) {
@@ -158,6 +173,9 @@ static bool garbage_is_covered(void *owner, uint64_t segment)
 static bool garbage_copy(void *owner, uint64_t segment)
 {
     struct disk *d = owner;
+    if (keeps_all_segments(d)) {
+        return false;
+    }
     uint64_t batch_last = log_segment_batch_last(d->log, segment);
     bool is_complete = true;
     for (uint32_t g = 0; g < d->group_count && is_complete; g++) {
@@ -482,7 +500,7 @@ static void sync_after_burst(struct disk *d)
     }
 }
 
-/* The upper slots of a split wait for a sync of the store (SPLIT-6). */
+/* A birth state that no replica has adopted at once waits for a sync of the store (SPLIT-6). */
 static bool awaits_birth(const struct disk *d)
 {
     for (size_t i = 0; i < d->loans->count; i++) {

@@ -1,11 +1,11 @@
 /*
- * This file takes a planned split to its end. Each node of the parent begins an empty child, syncs
- * its store, and says READY. Once all voters have, the parent's leader logs SPLIT, or else it logs
- * after down_ms that the plan is off. Only that log decides; the map follows it (SPLIT-1).
+ * This file takes a planned split to its end. Each node of the parent begins an empty child, and
+ * says READY. Once all voters have, the parent's leader logs SPLIT, or else it logs after down_ms
+ * that the plan is off. Only that log decides; the map follows it (SPLIT-1).
  *
  *   the map           plan ──────────────────────────────────────────────► plan ended
  *                      ▼                                                     ▲
- *   parent's nodes    empty child, sync ─ READY     apply ─► BORN to all     │
+ *   parent's nodes    empty child ─────► READY     apply ─► BORN to all     │
  *                                           ▼       ▲   │                    │
  *   parent's leader                        logs SPLIT   ▼                    │
  *   the child                                          state ─► leader ─► majority
@@ -18,15 +18,9 @@
 #include "cluster/internal.h"
 #include "cluster/members/members.h"
 #include "shard/upkeep/split.h"
-#include "storage/store/frozen.h"
 
 /* A plan is called off only after at least so many round trips, which hold several attempts. */
 #define PLAN_TRIPS 60u
-/* While more rows than this arrive during a sync, another follows, up to so many in all. */
-#define READY_ROWS 512u
-#define SYNC_ROUNDS 3u
-/* None follows after this part of down_ms, or a slow disk would get each plan called off. */
-#define SYNC_TIME_PART 3u
 /* After this part of its time, a plan waits only for a majority, and for nobody to catch up. */
 #define LATE_TIME_PART 2u
 /* A replica is ready only while it applies entries within this time. A READY lasts about as long.
@@ -69,14 +63,6 @@ static void say(struct cluster *c, enum map_message type, const struct map_group
     }
 }
 
-static bool needs_another_sync(const struct cluster *c)
-{
-    const struct split_steps *steps = &c->split_steps;
-    return c->disk->store->stats.syncs >= steps->syncs && steps->rounds < SYNC_ROUNDS &&
-           store_unwritten_rows(c->disk->store) > READY_ROWS &&
-           (steps->is_overloaded || steps->age_ms < c->options.down_ms / SYNC_TIME_PART);
-}
-
 /* The child begins only where the parent has applied all earlier entries (SPLIT-25). */
 static bool keeps_up(struct cluster *c, const struct map_group *plan)
 {
@@ -98,32 +84,14 @@ static bool keeps_up(struct cluster *c, const struct map_group *plan)
     return steps->age_ms < steps->current_until_ms;
 }
 
-/*
- * The upper slots pause for a sync of the store. One just before leaves little for that to do. A
- * disk that is down to its reserve may still split, because that can be the only way to empty it.
- */
+/* A disk that is down to its reserve may still split, as that can be the only way to empty it. */
 static void get_ready(struct cluster *c, const struct map_group *plan)
 {
-    struct split_steps *steps = &c->split_steps;
     uint32_t *epoch_ready = &c->presences[c->identity.number - 1].epoch_ready;
-    bool is_current = keeps_up(c, plan);
-    if (child_of(c, plan) == NULL || c->snapshots == NULL || *epoch_ready == plan->epoch) {
-        return;
-    }
-    if (!is_current && steps->is_overloaded) {
-        steps->rounds = 0; /* An earlier sync is of no use after the backlog. */
-        return;
-    }
-    if (steps->rounds == 0 || needs_another_sync(c)) {
-        steps->rounds++;
-        steps->syncs = store_sync_all(c->disk->store);
-    }
-    if (c->disk->store->stats.syncs >= steps->syncs && !store_lacks_space(c->disk->store)) {
-        steps->rounds = SYNC_ROUNDS;
-        if (is_current) {
-            *epoch_ready = plan->epoch;
-            say(c, MAP_MESSAGE_READY, plan);
-        }
+    if (keeps_up(c, plan) && child_of(c, plan) != NULL && c->snapshots != NULL &&
+        *epoch_ready != plan->epoch && !store_lacks_space(c->disk->store)) {
+        *epoch_ready = plan->epoch;
+        say(c, MAP_MESSAGE_READY, plan);
     }
 }
 

@@ -12,6 +12,7 @@
 #include "base/assert.h"
 #include "cluster/internal.h"
 #include "cluster/members/levels.h"
+#include "model/keyspace/loans.h"
 
 /* Writes wait so long for LEVEL_TERM_FLOOR, which is less than the default request timeout. */
 #define FLOOR_WAIT_MS 3000u
@@ -63,6 +64,31 @@ static bool takes_replicas_away(const struct cluster *c)
     return false;
 }
 
+bool cluster_keeps_replica(const struct cluster *c, uint32_t group)
+{
+    const struct replica *r = c->groups[group].replica;
+    const struct map_replica *own = map_replica(c->map, group, c->identity.number);
+    return r != NULL && own != NULL && own->placed == replica_placed(replica_id(r));
+}
+
+/*
+ * A restart replays only the groups of the stored map. So that map must not lose a parent while its
+ * child stays and depends on the replay (SPLIT-27).
+ */
+static bool may_write_map(const struct cluster *c)
+{
+    const struct loans *loans = c->disk->loans;
+    for (uint32_t i = 0; i < loans->count; i++) {
+        uint32_t child = loans->list[i].child;
+        if (loans_needs_replay(loans, &loans->list[i]) && cluster_keeps_replica(c, child) &&
+            !cluster_keeps_replica(c, c->map->groups[child].parent)) {
+            reached("split: the map waits for the sync of a birth state");
+            return false;
+        }
+    }
+    return true;
+}
+
 static void write_done(struct env_work *work)
 {
     struct identity_write *w = container_of(work, struct identity_write, work);
@@ -112,11 +138,12 @@ void cluster_write_identity(struct cluster *c,
         .identity = *next,
         .is_under_way = true,
     };
-    w->identity.map = c->map->epoch > 0 ? map_copy(c->map) : NULL;
+    const struct map *map = may_write_map(c) ? c->map : c->identity.map;
+    w->identity.map = map->epoch > 0 ? map_copy(map) : NULL;
     if (next->level >= LEVEL_HOSTS) {
         memcpy(w->identity.is_lost, c->is_lost, sizeof c->is_lost);
     }
-    c->map_due_us = UINT64_MAX;
+    c->map_due_us = map == c->map ? UINT64_MAX : c->map_due_us;
     env_work_submit(c->env, &w->work);
 }
 
@@ -135,7 +162,7 @@ static void update_identity(struct cluster *c, uint32_t level)
     const struct map *durable = c->identity.map;
     bool has_level = level > c->identity.level && !disk_is_full(c->disk);
     bool has_map = c->map->epoch > (durable != NULL ? durable->epoch : 0) &&
-                   env_now_us(c->env) >= c->map_due_us;
+                   env_now_us(c->env) >= c->map_due_us && may_write_map(c);
     bool has_fence = c->identity.level >= LEVEL_HOSTS &&
                      memcmp(c->is_lost, c->identity.is_lost, sizeof c->is_lost) != 0;
     bool has_evictions = c->identity.level >= LEVEL_EVICTED_KEYS && !disk_is_full(c->disk) &&

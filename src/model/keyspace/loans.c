@@ -91,6 +91,11 @@ struct loan *loans_begin(struct loans *l, uint16_t child, const struct keyspace 
     return loan;
 }
 
+bool loans_needs_replay(const struct loans *l, const struct loan *loan)
+{
+    return loan->is_adopted && l->store->stats.syncs < loan->syncs;
+}
+
 /* ---- looking up ------------------------------------------------------------------------------ */
 
 static uint32_t count_of(const struct loans *l)

@@ -21,6 +21,7 @@ struct loan {
     /* The rest is not stored. */
     struct omap birth; /* that state's head rows, until a replica has adopted it */
     uint64_t syncs;    /* They are durable after so many syncs of the store. */
+    bool is_adopted;
 };
 
 struct loans {
@@ -40,6 +41,11 @@ void loans_deinit(struct loans *l);
 struct loan *loans_begin(struct loans *l, uint16_t child, const struct keyspace *home);
 /* Drops the rows of all these databases that lie within the bounds of `home`. */
 void loans_drop_slots(struct loans *l, struct keyspace home, const struct database *databases);
+/*
+ * Returns true if a replica has adopted the birth state, and the store has not synced it yet. After
+ * a crash, only the parent's log can then bring that state back (SPLIT-27).
+ */
+bool loans_needs_replay(const struct loans *l, const struct loan *loan);
 
 /* The functions below take NULL for an empty table. */
 

@@ -138,8 +138,8 @@ bool replica_has_begun(const struct replica *r);
  */
 void replica_begin(struct replica *r, uint32_t generation);
 /*
- * Gives a replica without entries the durable state in this generation, as if a leader had
- * installed it. It keeps its term and its vote, and may campaign at once.
+ * Gives a replica without entries the state in this generation, as if a leader had installed it.
+ * A replay must find that state. The replica keeps its term and its vote, and may campaign at once.
  */
 void replica_adopt(struct replica *r,
                    uint32_t generation,
@@ -214,6 +214,11 @@ void replica_log_group(struct replica *r);
  * or if an install is in progress. The caller then tries again after the next sync.
  */
 bool replica_relocate(struct replica *r, uint64_t batch_last);
+/*
+ * Logs that this applied entry is committed, so that a replay applies it before any record that
+ * follows. Returns false if that would not work: the log lacks the entry, or has only a copy.
+ */
+bool replica_log_applied(struct replica *r, uint64_t index);
 /* While the disk is full, the replica neither accepts nor proposes entries. Heartbeats continue. */
 void replica_set_full(struct replica *r, bool is_full);
 /* Takes over the limits on entries in memory from these options, in which 0 is no default. */

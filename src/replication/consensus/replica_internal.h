@@ -231,6 +231,7 @@ struct replica {
     uint64_t index_config;       /* The engine knows the applied CHANGEs up to here. */
     uint64_t index_written_back; /* last index written back to the store */
     uint64_t index_compacted;    /* last index passed to engine_compacted */
+    uint64_t index_copied;       /* highest entry that the log may have only as a copy */
     uint64_t index_adopted;      /* of replica_adopt in this process, or 0 */
     uint64_t index_pinned;       /* first entry pinned for a snapshot */
     uint64_t index_fetched;      /* entry pinned because a follower is fetching it */

@@ -31,14 +31,30 @@ void replica_log_state(struct replica *r, uint64_t term, uint64_t vote)
     r->state_batch = replica_log_record(r, LOG_KIND_STATE, term, vote, bytes_of(NULL, 0));
 }
 
+static void log_commit(struct replica *r, uint64_t commit)
+{
+    uint64_t term = replica_entry(r, commit)->term;
+    (void)replica_log_record(r, LOG_KIND_COMMIT, term, commit, bytes_of(NULL, 0));
+    r->index_commit_noted = MAX(r->index_commit_noted, commit);
+}
+
 void replica_log_commit(struct replica *r)
 {
     uint64_t commit = MIN(r->index_commit, r->index_logged);
     if (commit > r->index_commit_noted) {
-        uint64_t term = replica_entry(r, commit)->term;
-        (void)replica_log_record(r, LOG_KIND_COMMIT, term, commit, bytes_of(NULL, 0));
-        r->index_commit_noted = commit;
+        log_commit(r, commit);
     }
+}
+
+/* An earlier COMMIT record would not do, as its segment may be about to go. */
+bool replica_log_applied(struct replica *r, uint64_t index)
+{
+    if (r->is_installing || index > MIN(r->index_applied, r->index_logged) ||
+        index <= r->index_copied || !replica_has_entry(r, index)) {
+        return false;
+    }
+    log_commit(r, index);
+    return true;
 }
 
 /* ---- entries --------------------------------------------------------------------------------- */

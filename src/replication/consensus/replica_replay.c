@@ -246,6 +246,7 @@ static enum status replay_copy(struct replica *r,
     if (index == 0 || !is_of_known_term(r, record)) {
         return contradiction(r, record, error);
     }
+    r->index_copied = MAX(r->index_copied, index);
     if (replica_has_entry(r, index)) {
         return replica_entry(r, index)->term == record->term ? STATUS_OK
                                                              : contradiction(r, record, error);

@@ -348,6 +348,7 @@ bool replica_relocate(struct replica *r, uint64_t batch_last)
     for (uint64_t i = first; i <= r->entry_last && i <= r->index_durable; i++) {
         if (replica_entry(r, i)->batch_first <= batch_last) {
             replica_log_copy(r, i);
+            r->index_copied = MAX(r->index_copied, i);
         }
     }
     return true;

@@ -572,11 +572,9 @@ TEST(no_snapshot_narrows_a_parent_while_its_child_is_empty)
     world_stop(w);
 }
 
-/* SPLIT-6 */
-TEST(a_child_has_a_state_only_once_the_store_has_synced_the_split)
+/* Plans a split and returns as soon as the child has its state. */
+static struct node_group await_child(struct world *w)
 {
-    struct world *w = world_start();
-    struct node_group parent;
     struct node_group child = {0};
     (void)plan_split(w);
     for (unsigned i = 0; child.applied_index == 0; i++) {
@@ -587,8 +585,43 @@ TEST(a_child_has_a_state_only_once_the_store_has_synced_the_split)
         fake_env_forget(&w->env);
         node_group(w->node, 2, &child);
     }
-    node_group(w->node, 1, &parent);
-    CHECK(parent.synced_index >= child.applied_index);
-    run(w, 100);
+    return child;
+}
+
+/* SPLIT-6 */
+TEST(a_child_waits_for_a_sync_only_if_a_replay_could_miss_the_split)
+{
+    for (unsigned is_copied = 0; is_copied < 2; is_copied++) {
+        struct world *w = world_start();
+        struct node_group parent;
+        w->node->groups[1].replica->index_copied = is_copied ? UINT64_MAX : 0;
+        struct node_group child = await_child(w);
+        node_group(w->node, 1, &parent);
+        CHECK_EQ(parent.synced_index >= child.applied_index, is_copied);
+        run(w, 100);
+        world_stop(w);
+    }
+}
+
+/* SPLIT-27 */
+TEST(the_stored_map_and_the_log_keep_a_parent_until_its_child_is_synced)
+{
+    struct world *w = world_start();
+    const struct cluster *c = &w->node->cluster;
+    const struct log_garbage *garbage = &w->node->disk.garbage;
+    (void)await_child(w);
+    w->node->loans.list[0].syncs += 1000; /* as if the sync took long */
+    run(w, 1000);
+    CHECK(!garbage->port->is_covered(garbage->owner, garbage->port->oldest(garbage->owner)));
+    CHECK(!garbage->port->copy(garbage->owner, garbage->port->oldest(garbage->owner)));
+    struct map *map = map_draft(c->map);
+    (void)map_join(map, &(struct map_profile){.id = {9}, .weight = 1});
+    map_replica(map, 1, 1)->node = 2;
+    cluster_map_adopt(&w->node->cluster, map);
+    run(w, NODE_MAP_LAZY_MS + NODE_MEMBERS_MS);
+    CHECK(map_replica(c->identity.map, 1, 1) != NULL);
+    w->node->loans.list[0].syncs -= 1000;
+    run(w, NODE_MAP_LAZY_MS + NODE_MEMBERS_MS);
+    CHECK(map_replica(c->identity.map, 1, 1) == NULL);
     world_stop(w);
 }
