@@ -126,12 +126,12 @@ static bool is_unborn(const struct map *map, const struct replica *r)
 
 /*
  * Returns true if a restart would make the birth state again before it meets any later record, so
- * that the child need not wait for a sync. On a full disk it does wait: that sync may succeed only
- * after the parent has moved away, and an adopted state would keep the parent here (SPLIT-27).
+ * that the child need not wait for a sync. If space is short it does wait: that sync may succeed
+ * only after the parent has left, and an adopted state would keep the parent here (SPLIT-27).
  */
 static bool log_birth(struct node *node, uint32_t parent, const struct state_row *row)
 {
-    return cluster_keeps_replica(&node->cluster, parent) && !disk_is_full(&node->disk) &&
+    return cluster_keeps_replica(&node->cluster, parent) && disk_has_spare(&node->disk) &&
            !store_lacks_space(&node->store) &&
            replica_log_applied(node->groups[parent].replica, row->base.index);
 }

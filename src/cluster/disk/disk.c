@@ -404,6 +404,11 @@ uint64_t disk_spare_bytes(const struct disk *d)
     return d->watch.free - MIN(d->watch.free, SPARE_RESERVES * d->watch.reserve);
 }
 
+bool disk_has_spare(const struct disk *d)
+{
+    return !disk_is_full(d) && (d->watch.total == 0 || disk_spare_bytes(d) > 0);
+}
+
 /*
  * Groups that the map places only here must propose in the same turn (gateway/router/round.c), so
  * a transfer to a replica that has just left the map must not hold one of them back.
@@ -530,7 +535,6 @@ static void share_time(struct disk *d)
     const struct store *s = d->store;
     const struct stats *n = d->stats;
     bool is_syncing = s->is_syncing || s->is_sync_wanted;
-    bool is_space_short = d->watch.total > 0 && disk_spare_bytes(d) == 0;
     struct background_facts facts = {
         .requests = n->keyspace_hits + n->keyspace_misses + n->zookeeper_reads +
                     n->requests_forwarded + n->entries_applied,
@@ -540,8 +544,7 @@ static void share_time(struct disk *d)
         .segments_max = d->garbage.segments_max,
         .is_writing = s->is_writing_back || s->is_write_back_wanted || is_syncing,
         .is_awaited = is_syncing && awaits_birth(d),
-        .is_pressed = d->is_behind || disk_is_full(d) || is_space_short || store_is_pressed(s) ||
-                      d->is_stopping,
+        .is_pressed = d->is_behind || !disk_has_spare(d) || store_is_pressed(s) || d->is_stopping,
         .is_receiving = d->snapshots != NULL && snapshots_stats(d->snapshots)->receiving > 0,
     };
     background_update(&d->background, &facts, env_now_us(d->watch.env));
@@ -555,6 +558,9 @@ void disk_flush(struct disk *d)
     share_time(d);
     if (d->options.is_store_volatile) {
         return;
+    }
+    if (disk_has_spare(d) && !d->is_stopping) {
+        store_rewrite(d->store);
     }
     uint64_t bytes = disk_entries_bytes(d);
     if (!d->store->is_writing_back) {

@@ -136,6 +136,8 @@ void disk_before_flush(struct disk *d);
 void disk_flush(struct disk *d);
 /* Returns the free space that work in the background may take. */
 uint64_t disk_spare_bytes(const struct disk *d);
+/* Returns true if there is some, or the size of the disk is unknown. */
+bool disk_has_spare(const struct disk *d);
 void disk_durable(struct disk *d, uint64_t batch);
 void disk_written_back(struct disk *d);
 /* Returns true if new writes should gather, instead of being proposed in this turn. */

@@ -1,6 +1,6 @@
 #include <atomic>
 
-#include <rocksdb/cache.h>
+#include <rocksdb/c.h>
 #include <rocksdb/db.h>
 #include <rocksdb/table.h>
 #include <rocksdb/version.h>
@@ -16,10 +16,11 @@ struct rocks_formats {
     /* A table says which format it has, so both read either. Only `whole` pins whole ones. */
     shared_ptr<TableFactory> partitioned;
     shared_ptr<TableFactory> whole;
-    shared_ptr<Cache> cache;
+    rocksdb_cache_t *cache = nullptr;
     uint64_t pinned_max = 0;
     std::atomic_bool is_whole{false};
-    std::vector<std::string> whole_tables; /* The one call of rocks_formats_rewrite owns it. */
+    std::atomic_bool was_full{false};
+    std::vector<LiveFileMetaData> whole_tables; /* rocks_formats_rewrite has yet to try these. */
 };
 
 namespace {
@@ -46,7 +47,11 @@ struct Factory : TableFactory {
                           std::unique_ptr<TableReader> *out,
                           bool prefetches) const override
     {
-        const auto &reader = f->cache->GetPinnedUsage() < f->pinned_max ? f->whole : f->partitioned;
+        bool pins = rocksdb_cache_get_pinned_usage(f->cache) < f->pinned_max;
+        if (!pins) {
+            f->was_full = true;
+        }
+        const auto &reader = pins ? f->whole : f->partitioned;
         return reader->NewTableReader(reads, options, std::move(file), size, out, prefetches);
     }
     TableBuilder *NewTableBuilder(const TableBuilderOptions &options,
@@ -66,31 +71,29 @@ struct Factory : TableFactory {
 #endif
 };
 
-/* Returns a table's level, or 0 if it is gone. Level 0 is soon compacted anyway. */
-int level_of(const std::vector<LiveFileMetaData> &tables, const std::string &path)
+/* Level 0 is left out, as it is soon compacted anyway. So is a table with just one block. */
+std::vector<LiveFileMetaData> find_whole_tables(DB *db)
 {
+    TablePropertiesCollection properties;
+    std::vector<LiveFileMetaData> tables;
+    std::vector<LiveFileMetaData> whole;
+    db->GetPropertiesOfAllTables(&properties).PermitUncheckedError();
+    db->GetLiveFilesMetaData(&tables);
     for (const auto &table : tables) {
-        if (table.directory + "/" + table.relative_filename == path) {
-            return table.level;
+        auto own = properties.find(table.directory + "/" + table.relative_filename);
+        if (table.level > 0 && own != properties.end() && own->second->index_partitions == 0 &&
+            own->second->num_data_blocks > 1) {
+            whole.push_back(table);
         }
     }
-    return 0;
-}
-
-void find_whole_tables(rocks_formats *f, DB *db)
-{
-    TablePropertiesCollection tables;
-    db->GetPropertiesOfAllTables(&tables).PermitUncheckedError();
-    for (const auto &table : tables) {
-        if (table.second->index_partitions == 0 && table.second->num_data_blocks > 1) {
-            f->whole_tables.push_back(table.first);
-        }
-    }
+    return whole;
 }
 
 } // namespace
 
-rocks_formats *rocks_formats_init(rocksdb_options_t *options, uint64_t pinned_max)
+rocks_formats *rocks_formats_init(rocksdb_options_t *options,
+                                  rocksdb_cache_t *cache,
+                                  uint64_t pinned_max)
 {
     /* rocks_files_init checks that the options of the C interface begin with those of C++. */
     auto &factory = reinterpret_cast<Options *>(options)->table_factory;
@@ -101,10 +104,15 @@ rocks_formats *rocks_formats_init(rocksdb_options_t *options, uint64_t pinned_ma
     whole.metadata_cache_options.unpartitioned_pinning = PinningTier::kAll;
     f->partitioned = factory;
     f->whole.reset(NewBlockBasedTableFactory(whole));
-    f->cache = whole.block_cache;
+    f->cache = cache;
     f->pinned_max = pinned_max;
     factory = std::make_shared<Factory>(f);
     return f.get();
+}
+
+bool rocks_formats_was_full(const rocks_formats *f)
+{
+    return f->was_full;
 }
 
 void rocks_formats_set_whole(rocks_formats *f, bool is_whole)
@@ -112,23 +120,20 @@ void rocks_formats_set_whole(rocks_formats *f, bool is_whole)
     f->is_whole = is_whole;
 }
 
-/* A table is passed over if RocksDB is compacting it anyway, or has no room for its copy. */
+/* A table that has gone or moved since it was listed is refused, and the next list shows that. */
 bool rocks_formats_rewrite(rocks_formats *f, rocksdb_t *handle)
 {
     DB *db = *reinterpret_cast<DB **>(handle);
     if (f->whole_tables.empty()) {
-        find_whole_tables(f, db);
+        f->whole_tables = find_whole_tables(db);
     }
-    std::vector<LiveFileMetaData> tables;
-    db->GetLiveFilesMetaData(&tables);
-    int level = 0;
-    for (; level == 0 && !f->whole_tables.empty(); f->whole_tables.pop_back()) {
-        level = level_of(tables, f->whole_tables.back());
-        if (level > 0) {
-            CompactionOptions options;
-            options.compression = kDisableCompressionOption; /* that of the level */
-            db->CompactFiles(options, {f->whole_tables.back()}, level).PermitUncheckedError();
-        }
+    bool has_work = !f->whole_tables.empty();
+    CompactionOptions options;
+    options.compression = kDisableCompressionOption; /* This means that of the level. */
+    for (bool is_done = false; !is_done && !f->whole_tables.empty(); f->whole_tables.pop_back()) {
+        const auto &table = f->whole_tables.back();
+        Status status = db->CompactFiles(options, {table.relative_filename}, table.level);
+        is_done = !status.IsInvalidArgument() && !status.IsAborted();
     }
-    return !f->whole_tables.empty();
+    return has_work;
 }

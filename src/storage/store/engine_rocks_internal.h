@@ -21,7 +21,6 @@ struct rocks_growth {
     uint64_t flushed_bytes;
     uint64_t table_bytes;
     uint64_t table_bytes_max;
-    unsigned overfull_writes;
     bool is_partitioned; /* Filters and indexes of new tables are. */
     _Atomic bool is_cold;
 };

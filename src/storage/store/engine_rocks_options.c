@@ -18,11 +18,6 @@
 #define INDEX_PART 128u
 /* They become whole again when the store has shrunk to this part of what allows that. */
 #define WHOLE_AGAIN_PART 2u
-/*
- * Long keys make indexes larger than estimated. If they fill the cache at so many writes in a row,
- * which a passing large block does not, tables are partitioned until the next start.
- */
-#define OVERFULL_WRITES 8u
 /* Many tables are smaller than they may be, so only this part of the open files is counted on. */
 #define OPEN_PART 2u
 /* Only one in so many keys of an index is written in full, which halves its size. */
@@ -184,6 +179,8 @@ void rocks_options_init(struct engine_rocks *e, const struct store_rocks_options
     rocksdb_options_set_max_open_files(
         options,
         (int)(from->open_files > 0 ? from->open_files : STORE_FILES_MAX));
+    /* Tables that are opened together would all see room for pinning. */
+    rocksdb_options_set_max_file_opening_threads(options, 1);
     rocksdb_options_set_max_background_jobs(options, BACKGROUND_JOBS);
     rocksdb_options_set_level_compaction_dynamic_level_bytes(options, 1);
     rocksdb_options_set_compression(options, rocksdb_lz4_compression);
@@ -228,13 +225,9 @@ static void adapt_format(struct engine_rocks *e, uint64_t wanted_bytes, uint64_t
     struct rocks_growth *g = &e->growth;
     uint64_t part = g->is_partitioned ? WHOLE_AGAIN_PART : 1;
     uint64_t tables_max = (uint64_t)rocksdb_options_get_max_open_files(e->options) / OPEN_PART;
-    uint64_t pinned_max = g->cache_bytes + g->spare_bytes;
-    if (g->overfull_writes < OVERFULL_WRITES) {
-        bool is_overfull = rocksdb_cache_get_pinned_usage(e->cache) >= pinned_max;
-        g->overfull_writes = is_overfull ? g->overfull_writes + 1 : 0;
-    }
-    bool is_partitioned = g->overfull_writes == OVERFULL_WRITES ||
-                          wanted_bytes > pinned_max / part ||
+    /* Long keys make indexes larger than estimated, which shows only when the cache is full. */
+    bool is_partitioned = rocks_formats_was_full(e->formats) ||
+                          wanted_bytes > (g->cache_bytes + g->spare_bytes) / part ||
                           disk_bytes / g->table_bytes > tables_max / part;
     rocks_formats_set_whole(e->formats, !is_partitioned);
     if (is_partitioned != g->is_partitioned) {

@@ -360,6 +360,8 @@ MUST_CHECK enum status store_flush_now(struct store *s);
  * the ranges are passed to the engine, which waits until no snapshot that may need them is open.
  */
 bool store_compact(struct store *s, struct buf *drops);
+/* Has a table rewritten if the engine wants that. Call it in each turn while space is to spare. */
+void store_rewrite(struct store *s);
 /* While they are held, no compaction begins, and so none can meet a damaged table. */
 void store_hold_compactions(struct store *s, bool is_held);
 /*

@@ -2,7 +2,7 @@
 #include "base/assert.h"
 #include "storage/store/store_internal.h"
 
-/* This pause between two tables gives store_compact, and a node that stops, their turn. */
+/* This pause between two tables gives store_compact its turn. */
 #define REWRITE_PAUSE_US SECOND_US
 
 static void compact_run(struct env_work *work)
@@ -57,7 +57,7 @@ static void rewrite_done(struct env_work *work)
     s->rewrite_us = env_now_us(s->env) + REWRITE_PAUSE_US;
 }
 
-void store_rewrite_flush(struct store *s)
+void store_rewrite(struct store *s)
 {
     if (s->engine->wants_rewrite && !s->is_compacting && !s->engine->holds_compactions &&
         !store_lacks_space(s) && env_now_us(s->env) >= s->rewrite_us) {

@@ -70,8 +70,6 @@ void store_snapshots_drop(struct store *s);
 void store_wait_for_space(struct store *s);
 /* Resubmits the direct writes that failed on a full disk. */
 void store_writes_retry(struct store *s);
-/* Starts the rewriting of a table, if the engine wants that. */
-void store_rewrite_flush(struct store *s);
 /* Sets up the jobs for write-back and sync. */
 void store_write_back_init(struct store *s);
 

@@ -214,7 +214,6 @@ void store_flush(struct store *s)
     end_turn(s);
     store_queues_flush(s);
     retry(s);
-    store_rewrite_flush(s);
     if (s->is_writing_back || s->writing_back.count > 0 || s->is_sync_unfinished) {
         return;
     }

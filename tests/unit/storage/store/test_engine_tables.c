@@ -178,10 +178,8 @@ TEST(whole_indexes_are_pinned_until_they_no_longer_fit_and_are_then_rewritten)
     place.cache_bytes = 4 * MIB;
     e = place_open(&place);
     CHECK(pinned_after_reads(e) < whole * 3 / 4);
-    for (unsigned writes = 0; !e->wants_rewrite; writes++) {
-        CHECK(writes < 20);
-        write_long_rows(e, 0, LONG_ROWS);
-    }
+    write_long_rows(e, 0, LONG_ROWS);
+    CHECK(e->wants_rewrite);
     for (unsigned steps = 0; e->wants_rewrite; steps++) {
         CHECK(steps < 200);
         e->ops->rewrite(e);
