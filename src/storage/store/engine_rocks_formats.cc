@@ -52,7 +52,11 @@ struct Factory : TableFactory {
             f->was_full = true;
         }
         const auto &reader = pins ? f->whole : f->partitioned;
-        return reader->NewTableReader(reads, options, std::move(file), size, out, prefetches);
+        /* RocksDB 9 would otherwise keep the blocks outside the cache, where nothing counts them.
+         */
+        ReadOptions filling = reads;
+        filling.fill_cache = true;
+        return reader->NewTableReader(filling, options, std::move(file), size, out, prefetches);
     }
     TableBuilder *NewTableBuilder(const TableBuilderOptions &options,
                                   WritableFileWriter *file) const override
