@@ -690,8 +690,7 @@ enum status store_engine_rocks_create(const struct store_rocks_options *options,
     const struct cipher_key *key = options->data_key != NULL ? &e->data_key : NULL;
     ensure(options->table_files != NULL);
     e->files = rocks_files_init(e->options, options->table_files, key);
-    e->formats =
-        rocks_formats_init(e->options, e->cache, e->growth.cache_bytes + e->growth.spare_bytes);
+    e->formats = rocks_formats_init(e->options, e->growth.cache_bytes + e->growth.spare_bytes);
     char *failure = NULL;
     e->db = rocksdb_open(e->options, options->dir, &failure);
     if (failure == NULL && !options->is_temporary) {

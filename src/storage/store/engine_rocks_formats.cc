@@ -1,6 +1,6 @@
 #include <atomic>
 
-#include <rocksdb/c.h>
+#include <rocksdb/cache.h>
 #include <rocksdb/db.h>
 #include <rocksdb/table.h>
 #include <rocksdb/version.h>
@@ -16,7 +16,7 @@ struct rocks_formats {
     /* A table says which format it has, so both read either. Only `whole` pins whole ones. */
     shared_ptr<TableFactory> partitioned;
     shared_ptr<TableFactory> whole;
-    rocksdb_cache_t *cache = nullptr;
+    shared_ptr<Cache> cache;
     uint64_t pinned_max = 0;
     std::atomic_bool is_whole{false};
     std::atomic_bool was_full{false};
@@ -47,13 +47,12 @@ struct Factory : TableFactory {
                           std::unique_ptr<TableReader> *out,
                           bool prefetches) const override
     {
-        bool pins = rocksdb_cache_get_pinned_usage(f->cache) < f->pinned_max;
+        bool pins = f->cache->GetPinnedUsage() < f->pinned_max;
         if (!pins) {
             f->was_full = true;
         }
         const auto &reader = pins ? f->whole : f->partitioned;
-        /* RocksDB 9 would otherwise keep the blocks outside the cache, where nothing counts them.
-         */
+        /* RocksDB 9 would otherwise keep the blocks outside the cache, and not count them. */
         ReadOptions filling = reads;
         filling.fill_cache = true;
         return reader->NewTableReader(filling, options, std::move(file), size, out, prefetches);
@@ -95,9 +94,7 @@ std::vector<LiveFileMetaData> find_whole_tables(DB *db)
 
 } // namespace
 
-rocks_formats *rocks_formats_init(rocksdb_options_t *options,
-                                  rocksdb_cache_t *cache,
-                                  uint64_t pinned_max)
+rocks_formats *rocks_formats_init(rocksdb_options_t *options, uint64_t pinned_max)
 {
     /* rocks_files_init checks that the options of the C interface begin with those of C++. */
     auto &factory = reinterpret_cast<Options *>(options)->table_factory;
@@ -108,7 +105,7 @@ rocks_formats *rocks_formats_init(rocksdb_options_t *options,
     whole.metadata_cache_options.unpartitioned_pinning = PinningTier::kAll;
     f->partitioned = factory;
     f->whole.reset(NewBlockBasedTableFactory(whole));
-    f->cache = cache;
+    f->cache = whole.block_cache;
     f->pinned_max = pinned_max;
     factory = std::make_shared<Factory>(f);
     return f.get();

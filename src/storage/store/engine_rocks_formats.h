@@ -9,7 +9,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct rocksdb_cache_t;
 struct rocksdb_options_t;
 struct rocksdb_t;
 struct rocks_formats;
@@ -18,9 +17,7 @@ struct rocks_formats;
  * Call this after all other options of tables are set, for partitions. A table is opened without
  * pinning once the cache has pinned_max bytes pinned. The result lives as long as the options.
  */
-struct rocks_formats *rocks_formats_init(struct rocksdb_options_t *options,
-                                         struct rocksdb_cache_t *cache,
-                                         uint64_t pinned_max);
+struct rocks_formats *rocks_formats_init(struct rocksdb_options_t *options, uint64_t pinned_max);
 /* Returns true if a table has been opened without pinning. */
 bool rocks_formats_was_full(const struct rocks_formats *f);
 /* Chooses the format of the tables that begin from now on. At first they are partitioned. */
