@@ -127,6 +127,15 @@ static void send_output(struct node *node)
     notify_end_turn(node->notify);
 }
 
+/* Reads the rows of new entries while the log, the peers and the clients are at work (NEED-1). */
+static void read_ahead(struct node *node)
+{
+    group_set_each(g, &node->held) {
+        replica_tell_arrivals(node->groups[g].replica);
+    }
+    store_start_fetches(&node->store);
+}
+
 /*
  * Does what no reply of this turn waits for, and so comes after the output. The last two calls may
  * halt or stop the node, so nothing may follow them.
@@ -160,7 +169,10 @@ void node_turn(void *owner)
     }
     write_to_disk(node);
     send_output(node);
-    tidy_up(node);
+    read_ahead(node);
+    if (!node->env->is_halted) {
+        tidy_up(node);
+    }
 }
 
 void node_turn_of_guest(void *owner)

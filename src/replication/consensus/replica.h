@@ -41,7 +41,7 @@ struct replica_events {
     enum status (*apply)(void *owner, uint64_t index, struct bytes entry);
     /*
      * A command entry was appended and will probably be applied, so the owner may prefetch its
-     * rows. The callback must not call the replica. It may be NULL.
+     * rows. Only replica_tell_arrivals calls it. It must not call the replica, and may be NULL.
      */
     void (*arrived)(void *owner, struct bytes entry);
     /*
@@ -160,6 +160,8 @@ void replica_retire(struct replica *r);
 void replica_base(const struct replica *r, struct replica_base *out_base);
 /* Resumes applying once the rows that apply() lacked are cached. */
 void replica_resume(struct replica *r);
+/* Calls arrived() for the entries that were appended since the last call, and await apply. */
+void replica_tell_arrivals(struct replica *r);
 /* While this is allowed, committed entries are applied even if they are not durable here. */
 void replica_allow_ahead(struct replica *r, bool is_allowed);
 /* Reports that the rows of all entries so far were frozen for a write-back. */

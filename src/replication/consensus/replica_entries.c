@@ -173,6 +173,22 @@ struct engine_entry replica_applied_entry(const struct replica *r, uint64_t inde
     return engine_entry_of(replica_entry(r, index));
 }
 
+/* While apply waits, the owner has the next entry already. */
+void replica_tell_arrivals(struct replica *r)
+{
+    if (r->index_arrived == 0 || r->events->arrived == NULL) {
+        return;
+    }
+    uint64_t index = MAX(r->index_arrived, r->index_applied + (r->is_waiting ? 2 : 1));
+    r->index_arrived = 0;
+    for (; replica_has_entry(r, index); index++) {
+        struct engine_entry entry = engine_entry_of(replica_entry(r, index));
+        if (entry.kind == ENGINE_ENTRY_COMMAND) {
+            r->events->arrived(r->owner, entry.payload);
+        }
+    }
+}
+
 void replica_load(struct replica *r, uint64_t from, uint32_t count)
 {
     if (count > r->loaded_capacity) {

@@ -228,6 +228,7 @@ struct replica {
     uint64_t leader_commit;      /* as in the last append; only a hint */
     uint64_t index_commit_noted; /* newest commit index recorded in the log */
     uint64_t index_applied;
+    uint64_t index_arrived;      /* first entry for replica_tell_arrivals, or 0 */
     uint64_t index_config;       /* The engine knows the applied CHANGEs up to here. */
     uint64_t index_written_back; /* last index written back to the store */
     uint64_t index_compacted;    /* last index passed to engine_compacted */

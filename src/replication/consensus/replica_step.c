@@ -51,10 +51,8 @@ static void on_append(void *owner,
         ensure(entries[i].payload.data != NULL || entries[i].payload.size == 0);
         replica_keep(r, entries[i].term, (uint8_t)entries[i].kind, entries[i].payload);
         replica_expect_log(r, replica_entry(r, index + i));
-        if (r->events->arrived != NULL && entries[i].kind == ENGINE_ENTRY_COMMAND) {
-            r->events->arrived(r->owner, entries[i].payload);
-        }
     }
+    r->index_arrived = r->index_arrived == 0 ? index : MIN(r->index_arrived, index);
     replica_log_entries(r);
     replica_log_commit(r);
 }

@@ -1,10 +1,13 @@
 /*
- * Read-ahead fetches the rows of an entry as soon as it enters the log. They are then read during
- * its sync, and beside the rows of earlier entries. Followers do the same, or they would fall
- * behind in applying.
+ * Read-ahead gets the rows of an entry at the end of the turn in which it enters the log. They are
+ * then read during its sync, and beside the rows of earlier entries. Followers do the same, or they
+ * would fall behind in applying.
  *
  * While all rows are cached, entries are not inspected early. A cache miss turns read-ahead on
  * until SHARD_AHEAD_COMMANDS commands in a row have had no miss.
+ *
+ * A rehearsal costs as much as its command, and one whose key is not cached reads that row a second
+ * time. So only a wait for a page turns rehearsals on, for as many commands.
  */
 #include "base/assert.h"
 #include "base/mem.h"
@@ -22,6 +25,18 @@ struct ahead_fetch {
 void shard_ahead_begin(struct shard *s)
 {
     s->fetches->ahead.commands = SHARD_AHEAD_COMMANDS;
+}
+
+void shard_ahead_begin_rehearsals(struct shard *s)
+{
+    s->fetches->ahead.commands = s->fetches->ahead.rehearsals = SHARD_AHEAD_COMMANDS;
+}
+
+void shard_ahead_note_reads(struct shard *s, uint64_t fetched_before)
+{
+    if (s->store->stats.fetches != fetched_before) {
+        shard_ahead_begin(s);
+    }
 }
 
 static void forget(struct ahead_fetch *a)
@@ -128,6 +143,10 @@ static void read_entry_ahead(struct shard *s, struct bytes entry)
             continue; /* Its pages may be changing under the child. */
         }
         (void)shard_each_key(s, &c, read_ahead, a);
+        if (s->fetches->ahead.rehearsals == 0) {
+            continue;
+        }
+        s->fetches->ahead.rehearsals--;
         if (c.command->argument == ARGUMENT_WORK || c.command->argument == ARGUMENT_OUTCOMES) {
             rehearse_inside(s, c.command, s->args.list[1]);
         } else {
@@ -144,10 +163,12 @@ static void read_entry_ahead(struct shard *s, struct bytes entry)
 void shard_entry_arrived(void *owner, struct bytes entry)
 {
     struct shard *s = owner;
-    if (s->fetches->ahead.commands > 0 && store_may_miss(s->store) &&
+    if (s->fetches->ahead.commands > 0 && store_may_miss(s->store) && !s->is_stopped &&
         s->turn->ahead_us < SHARD_AHEAD_US) {
         uint64_t since_us = env_now_us(s->env);
+        uint64_t fetched = s->store->stats.fetches;
         read_entry_ahead(s, entry);
+        shard_ahead_note_reads(s, fetched);
         s->turn->ahead_us += env_now_us(s->env) - since_us;
     }
 }

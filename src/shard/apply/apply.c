@@ -270,7 +270,7 @@ static enum status step_task(struct shard *s, struct proposal *p)
     s->turn->apply_work += s->apply.view.execution.work;
     if (!has_ended) {
         if (t->is_fetching) {
-            shard_ahead_begin(s);
+            shard_ahead_begin_rehearsals(s);
         }
         return STATUS_NOT_CACHED;
     }

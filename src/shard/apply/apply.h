@@ -142,6 +142,10 @@ void shard_fetch_row(struct shard *s, struct bytes row_key);
 /* ---- ahead.c --------------------------------------------------------------------------------- */
 /* Turns read-ahead on for the next SHARD_AHEAD_COMMANDS commands, after a cache miss. */
 void shard_ahead_begin(struct shard *s);
+/* Also has those commands rehearsed, after a write has waited for an object with pages. */
+void shard_ahead_begin_rehearsals(struct shard *s);
+/* Turns read-ahead on if the loop has read rows since the store had fetched so many. */
+void shard_ahead_note_reads(struct shard *s, uint64_t fetched_before);
 /* Implements replica_events.arrived. */
 void shard_entry_arrived(void *owner, struct bytes entry);
 /* Returns true if rows of this entry are still being read ahead. Applying resumes afterwards. */

@@ -248,7 +248,9 @@ enum status shard_prefetch_entry(struct shard *s,
         .priority = STORE_PRIORITY_APPLY,
     };
     bool is_again = s->fetches->missed_index == index;
+    uint64_t fetched = s->store->stats.fetches;
     enum status status = prefetch_commands(s, entry, PREFETCH_MISSING, trail, &walked);
+    shard_ahead_note_reads(s, fetched);
     bool is_of_walk = prefetch_walk(s, index, entry, walked, &status);
     if (status == STATUS_OK && !is_of_walk && store_fetch_count(&s->fetches->entry) > 0) {
         if (is_again) {

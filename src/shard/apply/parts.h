@@ -17,7 +17,8 @@ struct read_ahead {
     struct list fetches;         /* struct ahead_fetch, in the order of their entries */
     struct ahead_fetch *awaited; /* by the next entry, or NULL */
     size_t rows;
-    uint32_t commands; /* commands of arriving entries still to prefetch for */
+    uint32_t commands;   /* commands of arriving entries still to prefetch for */
+    uint32_t rehearsals; /* those of them that are also rehearsed */
 };
 
 /* Tracks the collection of the keys that the next entry walks over (apply/walk.c). */

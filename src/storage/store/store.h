@@ -306,6 +306,8 @@ void store_fetch_add(struct store_fetch *f, struct bytes key);
 /* Returns the number of keys added. */
 size_t store_fetch_count(const struct store_fetch *f);
 void store_fetch_start(struct store *s, struct store_fetch *f);
+/* Hands workers the keys that are still gathering behind running jobs. store_flush does so too. */
+void store_start_fetches(struct store *s);
 /* Reads the keys of a started fetch that still wait with STORE_PRIORITY_APPLY. It is no seek. */
 void store_fetch_hurry(struct store_fetch *f);
 /* Frees memory and readies f for reuse. Call it before the start, after done() or on a dead env. */

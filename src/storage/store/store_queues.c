@@ -289,7 +289,7 @@ void store_fetch_hurry(struct store_fetch *f)
     }
 }
 
-void store_queues_flush(struct store *s)
+void store_start_fetches(struct store *s)
 {
     for (unsigned i = 0; i < STORE_PRIORITY_COUNT; i++) {
         if (!list_is_empty(&s->queues[i].fetches)) {
@@ -301,7 +301,7 @@ void store_queues_flush(struct store *s)
 void store_stop_fetching(struct store *s)
 {
     s->has_stopped_fetching = true;
-    store_queues_flush(s);
+    store_start_fetches(s);
 }
 
 void store_queues_init(struct store *s)

@@ -212,7 +212,7 @@ void store_flush(struct store *s)
         return;
     }
     end_turn(s);
-    store_queues_flush(s);
+    store_start_fetches(s);
     retry(s);
     if (s->is_writing_back || s->writing_back.count > 0 || s->is_sync_unfinished) {
         return;

@@ -248,13 +248,17 @@ TEST(the_first_entry_of_a_group_does_not_pause)
     finish(&w, 5);
 }
 
-TEST(a_rehearsal_saves_the_pause)
+TEST(a_rehearsal_saves_the_pause_once_a_write_has_waited_for_a_page)
 {
     struct shard_world w;
     start(&w, NULL, 5);
     uint64_t paused = w.stats.commands_paused;
+    expect(&w, "INCR n", ":1\r\n");
     expect(&w, "LPOP l", FIRST);
-    CHECK_EQ(w.stats.commands_paused, paused);
+    CHECK_EQ(w.stats.commands_paused, paused + 1);
+    world_push_out(&w);
+    expect(&w, "LPUSH l first", ":6\r\n");
+    CHECK_EQ(w.stats.commands_paused, paused + 1);
     finish(&w, 5);
 }
 

@@ -367,3 +367,32 @@ TEST(refused_message_is_repeated)
     check_applied_on(w, index, "a");
     world_destroy(w);
 }
+
+static struct buf arrivals;
+
+static void note_arrival(void *owner, struct bytes entry)
+{
+    (void)owner;
+    buf_append_bytes(&arrivals, entry);
+}
+
+/* The owner reads rows then, which must not delay the write of the log. */
+TEST(arrivals_are_told_once_on_request_and_only_while_they_await_apply)
+{
+    struct node *leader = NULL;
+    struct world *w = world_with_leader(&leader);
+    struct replica_events events = world_events;
+    events.arrived = note_arrival;
+    leader->replica->events = &events;
+    arrivals = buf_empty(KIB);
+    (void)propose(leader, "a");
+    world_settle(w);
+    (void)propose(leader, "b");
+    (void)propose(leader, "c");
+    CHECK_EQ(arrivals.size, 0u);
+    replica_tell_arrivals(leader->replica);
+    replica_tell_arrivals(leader->replica);
+    CHECK_BYTES(buf_bytes(&arrivals), bytes_of_text("bc"));
+    buf_deinit(&arrivals);
+    world_destroy(w);
+}
