@@ -43,8 +43,9 @@
 #define NODE_HEARTBEATS 5u
 /* A write-back is due when the write buffer reaches one of these fractions of the two options. */
 #define NODE_WRITE_BACK_PART 8u
-#define NODE_WRITE_BACK_BUFFER_PART 64u
-#define NODE_WRITE_BACK_ROOM_PART 16u /* of the disk's reserve */
+#define NODE_WRITE_BACK_BUFFER_PART 32u
+#define NODE_WRITE_BACK_BUFFER_PART_SMALL 64u /* under a tight memory limit */
+#define NODE_WRITE_BACK_ROOM_PART 16u         /* of the disk's reserve */
 /*
  * Applied entries kept for followers may use this fraction of buffer_memory, but each group gets at
  * least NODE_ENTRIES_BYTES_MIN.

@@ -10,6 +10,8 @@
 #define SHRINK_BYTES (128u * KIB)
 /* Rows in the write buffer serve reads too, and may take this part of the cache's memory. */
 #define WRITE_BUFFER_PART 4u
+/* They count so many times, because their entries and the engine's batch hold the same bytes. */
+#define WRITE_BUFFER_COPIES 3u
 /* An operation that failed on a full disk is retried after this delay. */
 #define RETRY_US (200u * 1000u)
 
@@ -169,7 +171,7 @@ static void end_turn(struct store *s)
         retire(s, is_hurried ? RETIRE_ROWS_HURRIED : RETIRE_ROWS);
     }
     uint64_t share = s->options.cache_bytes - s->engine->borrowed_bytes;
-    share -= MIN(store_waiting_bytes(s), share / WRITE_BUFFER_PART);
+    share -= MIN(WRITE_BUFFER_COPIES * store_waiting_bytes(s), share / WRITE_BUFFER_PART);
     /* Evicting all at once would stall the loop. */
     s->cache.bytes_max = MAX(share + SHRINK_BYTES, s->cache.bytes_max) - SHRINK_BYTES;
     row_cache_trim(&s->cache);
