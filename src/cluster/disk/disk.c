@@ -501,7 +501,7 @@ static void sync_after_burst(struct disk *d)
         d->lull_since_us = now_us;
     } else if (now_us - d->lull_since_us >= LULL_US && !disk_is_full(d)) {
         d->burst_from = logged;
-        store_sync_soon(d->store);
+        store_rest(d->store);
     }
 }
 

@@ -115,6 +115,7 @@ struct store_engine {
     const struct store_engine_ops *ops;
     _Atomic uint64_t borrowed_bytes; /* The row cache must leave this much to the engine. */
     _Atomic bool holds_compactions;  /* It takes effect with the next write. */
+    _Atomic bool is_at_rest;         /* No further write is expected soon after the next one. */
     _Atomic bool wants_rewrite;      /* It has tables whose format no longer suits its size. */
 };
 

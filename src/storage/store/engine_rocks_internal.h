@@ -22,6 +22,7 @@ struct rocks_growth {
     uint64_t table_bytes;
     uint64_t table_bytes_max;
     bool is_partitioned; /* Filters and indexes of new tables are. */
+    bool is_at_rest;     /* Level 0 is compacted early. */
     _Atomic bool is_cold;
 };
 

@@ -26,13 +26,12 @@
 #define MEMTABLE_FILTER_RATIO 0.02
 /* These are one flush and one compaction. */
 #define BACKGROUND_JOBS 2
-/*
- * With this many tables in level 0 of a large disk, RocksDB compacts them, delays writes, and stops
- * them. Each of those compactions rewrites the next level, so they are half as many as by default.
- */
-#define LEVEL_0_TABLES 8
+/* On a large disk, so many tables in level 0 start a compaction, delay writes, and stop them. */
+#define LEVEL_0_TABLES_MIN 8u
 #define LEVEL_0_TABLES_SLOW 64
 #define LEVEL_0_TABLES_STOP 96
+/* A read asks the filter of each table there. So at rest, this many start a compaction. */
+#define LEVEL_0_TABLES_AT_REST 4
 /* On blocks of BLOCK_BYTES, higher levels of Zstandard mostly cost time. */
 #define ZSTD_LEVEL 1
 /*
@@ -122,7 +121,8 @@ static void set_tables(rocksdb_options_t *options, rocksdb_cache_t *cache)
  *
  * On a large disk such a step may take many seconds. A second compaction then merges the tables
  * that arrive in level 0, and more of them may wait than by default. Once RocksDB delays writes, a
- * write-back soon takes longer than clients wait. There is also room to pack only the last level.
+ * write-back soon takes longer than clients wait. There is also room to pack only the last level,
+ * and for level 0 to grow as large as the next level before that is rewritten.
  *
  * Returns the size of the largest table.
  */
@@ -137,7 +137,10 @@ static uint64_t set_steps(rocksdb_options_t *options, uint64_t room_bytes)
     rocksdb_options_set_compression(options, rocksdb_no_compression);
     rocksdb_options_set_max_background_jobs(options, BACKGROUND_JOBS + 1);
     rocksdb_options_set_max_compaction_bytes(options, COMPACTION_BYTES_MAX);
-    rocksdb_options_set_level0_file_num_compaction_trigger(options, LEVEL_0_TABLES);
+    uint64_t memtable = rocksdb_options_get_write_buffer_size(options);
+    uint64_t level_0 = LEVEL_BASE_TABLES * MIN(TABLE_MEMTABLES, TABLE_BYTES_MAX / memtable);
+    level_0 = MAX(level_0, LEVEL_0_TABLES_MIN);
+    rocksdb_options_set_level0_file_num_compaction_trigger(options, (int)level_0);
     rocksdb_options_set_level0_slowdown_writes_trigger(options, LEVEL_0_TABLES_SLOW);
     rocksdb_options_set_level0_stop_writes_trigger(options, LEVEL_0_TABLES_STOP);
     return TABLE_BYTES_MAX;
@@ -259,6 +262,18 @@ static void adapt_cache(struct engine_rocks *e, uint64_t disk_bytes)
     adapt_format(e, wanted, disk_bytes);
 }
 
+static void adapt_level_0(struct engine_rocks *e)
+{
+    int usual = rocksdb_options_get_level0_file_num_compaction_trigger(e->options);
+    if (usual > LEVEL_0_TABLES_AT_REST && e->growth.is_at_rest != e->base.is_at_rest) {
+        char text[24];
+        e->growth.is_at_rest = !e->growth.is_at_rest;
+        int tables = e->growth.is_at_rest ? LEVEL_0_TABLES_AT_REST : usual;
+        (void)snprintf(text, sizeof text, "%d", tables);
+        rocks_set_option(e, "level0_file_num_compaction_trigger", text);
+    }
+}
+
 void rocks_adapt(struct engine_rocks *e)
 {
     struct rocks_growth *g = &e->growth;
@@ -277,6 +292,7 @@ void rocks_adapt(struct engine_rocks *e)
         (void)snprintf(text, sizeof text, "%" PRIu64, g->table_bytes);
         rocks_set_option(e, "target_file_size_base", text);
     }
+    adapt_level_0(e);
     adapt_cache(e, bytes);
     atomic_store(&e->is_steered, false);
 }

@@ -10,7 +10,7 @@
 #include "storage/store/engine_rocks_internal.h"
 
 /* Nothing yields any more at these debts, long before RocksDB would delay writes. */
-#define LEVEL_0_TABLES_URGENT 16u
+#define LEVEL_0_TABLES_URGENT 16u /* or twice as many as start a compaction */
 #define PENDING_BYTES_URGENT ((uint64_t)8192 * MIB)
 #define FULL_MEMTABLES_URGENT 2u
 
@@ -24,8 +24,9 @@ static unsigned share_for_debt(void *engine)
     uint64_t tables = text != NULL ? strtoull(text, NULL, 10) : 0;
     rocksdb_free(text);
     uint64_t pending = rocks_property(&e->base, "rocksdb.estimate-pending-compaction-bytes");
+    int trigger = rocksdb_options_get_level0_file_num_compaction_trigger(e->options);
     int slow = rocksdb_options_get_level0_slowdown_writes_trigger(e->options);
-    uint64_t urgent = MIN(LEVEL_0_TABLES_URGENT, (uint64_t)slow / 2);
+    uint64_t urgent = MIN(MAX(LEVEL_0_TABLES_URGENT, 2 * (uint64_t)trigger), (uint64_t)slow / 2);
     /* A compaction begins only with some tables, so the first few count for little. */
     return MAX(yield_share_for(tables * tables, urgent * urgent),
                yield_share_for(pending, PENDING_BYTES_URGENT));

@@ -148,6 +148,7 @@ struct store {
     bool is_sync_write_back;       /* A sync follows the current write-back. */
     bool is_syncing;               /* set from a sync's write-back until synced() */
     bool is_write_back_wanted;
+    bool is_rest_wanted;
     bool is_sync_wanted;
     uint32_t jobs;       /* running fetches, copies, range reads, writes */
     struct list fetches; /* struct store_fetch that workers have begun */
@@ -342,7 +343,9 @@ void store_flush(struct store *s);
 void store_write_back_soon(struct store *s);
 /* Requests a write-back and a sync; synced() follows. A request during a sync causes another. */
 void store_sync_soon(struct store *s);
-/* Does the same, and returns the value of stats.syncs at which all changes so far are durable. */
+/* Does the same when a burst of writes is over. The engine may then merge its tables for reads. */
+void store_rest(struct store *s);
+/* Requests a sync, and returns the value of stats.syncs at which all changes so far are durable. */
 static inline uint64_t store_sync_all(struct store *s)
 {
     store_sync_soon(s);

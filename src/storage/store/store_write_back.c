@@ -223,8 +223,9 @@ void store_flush(struct store *s)
     if (!is_sync && !s->is_write_back_wanted && !is_beyond(s, 1)) {
         return;
     }
+    s->engine->is_at_rest = is_sync && s->is_rest_wanted;
     if (is_sync) {
-        s->is_sync_wanted = false;
+        s->is_sync_wanted = s->is_rest_wanted = false;
         s->is_syncing = true;
         s->is_sync_write_back = true;
     }
@@ -261,6 +262,12 @@ void store_write_back_soon(struct store *s)
 void store_sync_soon(struct store *s)
 {
     s->is_sync_wanted = true;
+}
+
+void store_rest(struct store *s)
+{
+    s->is_rest_wanted = true;
+    store_sync_soon(s);
 }
 
 static void sync_run(struct env_work *w)

@@ -120,6 +120,40 @@ TEST(a_large_block_is_left_to_a_worker)
     place_deinit(&place);
 }
 
+static unsigned long tables_in_level_0(struct store_engine *e)
+{
+    char *text = rocksdb_property_value(rocks_of(e)->db, "rocksdb.num-files-at-level0");
+    unsigned long tables = strtoul(text, NULL, 10);
+    rocksdb_free(text);
+    return tables;
+}
+
+static void write_tables(struct store_engine *e, unsigned count)
+{
+    for (unsigned i = 0; i < count; i++) {
+        write_rows(e, ROWS, 10, 1);
+    }
+}
+
+TEST(level_0_is_compacted_late_amid_writes_and_early_at_rest)
+{
+    struct place place;
+    struct store_engine *e = open_warm(&place);
+    write_tables(e, 10);
+    CHECK_EQ(tables_in_level_0(e), 10u);
+    e->is_at_rest = true;
+    write_tables(e, 1);
+    for (unsigned waits = 0; tables_in_level_0(e) >= 4; waits++) {
+        CHECK(waits < 6000);
+        (void)usleep(10000);
+    }
+    e->is_at_rest = false;
+    write_tables(e, 10);
+    CHECK(tables_in_level_0(e) >= 10);
+    e->ops->destroy(e);
+    place_deinit(&place);
+}
+
 /* ---- formats --------------------------------------------------------------------------------- */
 
 /* Each of these rows is a block, and takes a quarter of its key's size in the index. */

@@ -42,7 +42,7 @@ TEST(writes_flushes_and_compactions_yield_until_tables_pile_up)
     }
     rocksdb_compact_range(e->db, NULL, 0, NULL, 0);
     CHECK(has_yielded());
-    for (unsigned i = 0; i < 16; i++) {
+    for (unsigned i = 0; i < 32; i++) {
         write_rows(e->db, e->write);
         CHECK_EQ(engine->ops->sync(engine), STATUS_OK);
     }
