@@ -5,6 +5,7 @@ Reads stand still for as long as the test wants (slow_reads.c), so whoever waits
 reply at all, however fast or slow the machine is.
 """
 
+import select
 import subprocess
 from pathlib import Path
 
@@ -35,6 +36,10 @@ class SlowReader(Server):
     def argv(self) -> list[str]:
         return ["env", f"LD_PRELOAD={self.preloaded}", f"SLOW_READS={self.gate}", *super().argv()]
 
+    def has_begun(self, client: Client) -> bool:
+        """A few old rows stay in the cache by chance, and their writes are answered at once."""
+        return self.gate.stat().st_size > 0 or bool(select.select([client.socket], [], [], 0)[0])
+
     def await_all_workers(self, what: str) -> None:
         wait_until(lambda: self.gate.stat().st_size >= WORKERS, SECONDS, what)
 
@@ -59,8 +64,13 @@ def test_nobody_waits_for_reads_of_others() -> None:
 
     check_eq(client.call("SET", "hot", "new"), "OK", "a write of a row that is in memory")
     check_eq(client.call("GET", "hot"), b"new", "a read of a row that is in memory")
+    # Quick reads share a worker. These are slow, so afterwards each read gets one of its own.
     for write in writes(WRITTEN_KEYS):
-        check_eq(client.call(*write), "OK", "a write whose old row is not in memory")
+        node.gate.touch()
+        client.send(Client.encode(*write))
+        wait_until(lambda: node.has_begun(client), SECONDS, "a write gets at its old row")
+        node.gate.unlink()
+        check_eq(client.read(), "OK", "a write whose old row is not in memory")
 
     node.gate.touch()
     client.send(b"".join(Client.encode(*write) for write in writes(WRITTEN_TOGETHER)))
