@@ -179,7 +179,8 @@ def contents(verdicts: list[Verdict]) -> Verdict:
         lacking += [f"{title}: {name}" for name, count in sums[title].items() if not count]
     unreached = set.intersection(*({*verdict.lines} for verdict in verdicts))
     unreached -= {f"not reached: {point}" for point in lines_of(RARE_POINTS)}
-    lacking += sorted(line for line in unreached if line.startswith("not reached: "))
+    # A report leaves out lines that begin like those of a single part.
+    lacking += sorted(f"in no run, {x}" for x in unreached if x.startswith("not reached: "))
     return verdict_of("sim: all faults, contents and coverage points occur", not lacking, *lacking)
 
 
