@@ -8,7 +8,8 @@
 
 #define SKEW_CLIENT (SIM_CLIENTS_MAX - 1)
 #define TICK_US (250 * MS_US)
-#define READS 75u /* of each group in a tick */
+/* Each group gets so many in a tick. With fewer, other clients could hide that a node is hot. */
+#define READS 150u
 #define KEY_BYTES 24
 
 void skew_init(struct skew *s, const struct watch *watch)
