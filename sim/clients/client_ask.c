@@ -259,14 +259,15 @@ static size_t pipeline_depth(const struct workload *w)
 {
     bool has_pieces = w->network->machines[0]->options.piece_keys > 0;
     uint64_t cost = has_pieces ? 1 + w->world->round_trip_us / PIECES_TRIP_US : 1;
-    return MAX(PIECES_DEPTH_MIN, PIPELINE_PENDING_MAX / cost);
+    return w->is_light ? PIECES_DEPTH_MIN : MAX(PIECES_DEPTH_MIN, PIPELINE_PENDING_MAX / cost);
 }
 
 static void ask_pipeline(struct workload_client *c, struct buf *out)
 {
     struct workload *w = c->workload;
     size_t count = (size_t)prng_between(&c->prng, 1, PIPELINE_PENDING_MAX);
-    count = MIN(count, pipeline_depth(w) - c->pipeline->pending_count);
+    size_t depth = pipeline_depth(w);
+    count = MIN(count, depth - MIN(depth, c->pipeline->pending_count));
     pipeline_ask(c->pipeline, &c->prng, count, &w->value_next, out);
     world_trace(w->world,
                 "client %u pipelines, %zu are under way",

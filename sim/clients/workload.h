@@ -67,6 +67,7 @@ struct workload {
     uint32_t session_next;
     uint32_t hot_key; /* the first of the two adjacent hot keys */
     uint32_t hot_rounds;
+    bool is_light; /* Pipelines are shallow, so that a replica behind a full link catches up. */
     bool is_draining;
 };
 

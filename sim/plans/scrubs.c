@@ -100,13 +100,16 @@ void run_scrub_rot(struct run *r, struct sim_env *e)
     }
     uint64_t order = r->world.now_us;
     uint64_t segment = sim_env_log_segment(e, false);
-    uint64_t until_us = r->world.now_us + world_paced(&r->world, HEAL_PATIENCE_US);
+    uint64_t patience_us = world_paced(&r->world, HEAL_PATIENCE_US);
+    uint64_t until_us = r->world.now_us + patience_us;
     e->loses_rows = false;
     while (run_goes_on(r) && !is_clean(e, order, segment)) {
         for (unsigned i = 0; i < r->plan.nodes; i++) {
             sim_env_order_scrub(&r->nodes[i], order);
         }
         run_for(r, ORDER_US);
+        /* A scrub waits for a member whose link cannot carry the load, so the operator eases it. */
+        r->workload.is_light |= r->world.now_us > order + patience_us / 4;
         if (r->world.now_us > until_us) {
             world_fail(&r->world, "no scrub cleans %s", e->name);
         }
