@@ -170,6 +170,9 @@ static enum status sim_engine_write(struct store_engine *e, const struct store_b
     if (sim_disk_takes_effect(d, gate)) {
         status = s->inner->ops->write(s->inner, batch);
     }
+    if (s->machine->place == SIM_PLACE_START) {
+        sim_env_fit_disk(s->machine); /* Replayed rows can take all that is free, but no more. */
+    }
     world_trace(s->machine->world,
                 "%s store write, %zu batches not synced",
                 s->machine->name,

@@ -433,6 +433,10 @@ static void note_options(struct node *node)
 
 static enum status open_all(struct node *node, struct error *error)
 {
+    if (disk_is_full(&node->disk)) {
+        /* The replayed rows may take all that is free. */
+        identity_hold_space(node->env, node->options.config.data_dir, &node->cluster.identity);
+    }
     enum status s = node_replay(node, error);
     if (s == STATUS_OK) {
         note_options(node);

@@ -12,6 +12,7 @@
 #include "planning/placement/words.h"
 
 #define READ_BYTES 16384u /* enough for the longest list and all other fields but the map */
+#define FRESH_FILE "node.new"
 #define FILE_BYTES_MAX (READ_BYTES + MAP_TEXT_BYTES_MAX)
 #define NO_LIST "-"
 #define JOINED "joined"
@@ -436,16 +437,8 @@ enum status identity_unlock(struct identity *identity,
                                                   : "let a new, encrypted node join in its place");
 }
 
-/*
- * Writes and syncs a temporary file, renames it over DIR/node, and syncs the directory. NO_SPACE
- * guarantees that the old file is still in place.
- */
-static enum status replace(struct env *env, const char *dir, struct bytes bytes)
+static enum status write_anew(struct env *env, const char *fresh, struct bytes bytes)
 {
-    char fresh[DISK_PATH_BYTES];
-    char path[DISK_PATH_BYTES];
-    disk_path(fresh, dir, "node.new");
-    disk_path(path, dir, IDENTITY_FILE);
     enum status s = env_file_remove(env, fresh);
     if (s != STATUS_OK && s != STATUS_NOT_FOUND) {
         return s;
@@ -460,6 +453,20 @@ static enum status replace(struct env *env, const char *dir, struct bytes bytes)
         s = env_file_sync(env, file);
     }
     env_file_close(env, file);
+    return s;
+}
+
+/*
+ * Writes and syncs a temporary file, renames it over DIR/node, and syncs the directory. NO_SPACE
+ * guarantees that the old file is still in place.
+ */
+static enum status replace(struct env *env, const char *dir, struct bytes bytes)
+{
+    char fresh[DISK_PATH_BYTES];
+    char path[DISK_PATH_BYTES];
+    disk_path(fresh, dir, FRESH_FILE);
+    disk_path(path, dir, IDENTITY_FILE);
+    enum status s = write_anew(env, fresh, bytes);
     if (s == STATUS_OK) {
         s = env_file_rename(env, fresh, path);
     }
@@ -468,6 +475,23 @@ static enum status replace(struct env *env, const char *dir, struct bytes bytes)
     }
     s = env_dir_sync(env, dir);
     return s == STATUS_NO_SPACE ? STATUS_IO : s; /* Either file could be the durable one now. */
+}
+
+/* The text is written twice, as a start makes it a little longer. */
+void identity_hold_space(struct env *env, const char *dir, const struct identity *identity)
+{
+    char fresh[DISK_PATH_BYTES];
+    struct buf text = buf_empty(FILE_BYTES_MAX);
+    struct buf twice = buf_empty(BUF_UNBOUNDED);
+    disk_path(fresh, dir, FRESH_FILE);
+    print(identity, IDENTITY_FORMAT + identity->level, &text);
+    buf_append_bytes(&twice, buf_bytes(&text));
+    buf_append_bytes(&twice, buf_bytes(&text));
+    if (write_anew(env, fresh, buf_bytes(&twice)) == STATUS_OK) {
+        reached("node: a start holds the space for its identity");
+    }
+    buf_deinit(&text);
+    buf_deinit(&twice);
 }
 
 enum status identity_store(struct env *env,

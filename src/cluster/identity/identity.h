@@ -109,5 +109,7 @@ MUST_CHECK enum status identity_store(struct env *env,
                                       const char *dir,
                                       const struct identity *identity,
                                       struct error *error);
+/* Takes the space that the next identity_store needs, if there is any. */
+void identity_hold_space(struct env *env, const char *dir, const struct identity *identity);
 
 #endif
