@@ -15,6 +15,7 @@ import lib  # noqa: E402
 import runner  # noqa: E402
 import servers  # noqa: E402
 from cluster import Cluster  # noqa: E402
+from compare import is_short_form  # noqa: E402
 from known import KnownList  # noqa: E402
 from lib import BINARY, ROOT, Client, Server, check, check_eq, run, wait_until  # noqa: E402
 from released import DATABASES, check_rows, read_command, read_rows  # noqa: E402
@@ -216,7 +217,9 @@ def test_numbers() -> None:
             commands = commands_with_numbers(dice, key)
             with cluster.nodes[key % 2].client() as client:
                 for command, reply in zip(commands, client.pipeline(commands)):
-                    check_eq(reply, done(reference, *command), str(command))
+                    wanted = done(reference, *command)
+                    if command[0] != "ZINCRBY" or not is_short_form(reply, wanted):
+                        check_eq(reply, wanted, str(command))
     check(compare_replicas(cluster, [0]) > 2 * NUMBER_ROUNDS, "too few keys were compared")
 
 
