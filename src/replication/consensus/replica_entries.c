@@ -173,7 +173,7 @@ struct engine_entry replica_applied_entry(const struct replica *r, uint64_t inde
     return engine_entry_of(replica_entry(r, index));
 }
 
-/* While apply waits, the owner has the next entry already. */
+/* An entry at which apply waits is left out, because the owner is already fetching its rows. */
 void replica_tell_arrivals(struct replica *r)
 {
     if (r->index_arrived == 0 || r->events->arrived == NULL) {

@@ -49,7 +49,6 @@ void store_append_hidden(struct store *s,
 
 void store_queues_init(struct store *s);
 void store_queues_deinit(struct store *s);
-/* Gives workers the keys that have gathered during the turn. */
 /* Queues a new fetch, or the next job of a seek. */
 void store_queue_add(struct store_fetch *f);
 /* Starts jobs for all that waits, as far as the limit of this priority allows. */
