@@ -14,6 +14,8 @@
 #define PART_SHIFT 26
 #define BUCKETS_AHEAD 8u
 #define ARRIVAL_MASK 0x7fffffffu
+#define PADDED_FROM_BYTES (16u * KIB)
+#define PAD_BYTES (4u * KIB)
 #define DISMISSED_BYTES_KEPT (64u * KIB)
 
 struct row_cache_entry {
@@ -24,11 +26,15 @@ struct row_cache_entry {
     uint8_t key[];
 };
 
-/* The allocator has four sizes for each doubling, which are at least 16 bytes apart. */
+/*
+ * The allocator has four sizes for each doubling, which are at least 16 bytes apart. It adds a page
+ * to the larger ones, so that they can start at a random place.
+ */
 static uint64_t block_bytes(uint64_t size)
 {
     uint64_t step = UINT64_C(1) << (61 - __builtin_clzll(size | 64));
-    return (size + step - 1) & ~(step - 1);
+    uint64_t block = (size + step - 1) & ~(step - 1);
+    return block < PADDED_FROM_BYTES ? block : block + PAD_BYTES;
 }
 
 static size_t entry_size(size_t key_size)
