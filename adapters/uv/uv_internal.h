@@ -26,6 +26,10 @@ struct uv_crew {
     unsigned size;
     bool is_yielding; /* Its threads run at a lower priority. */
     uv_thread_t threads[ENV_CREW_SIZE_MAX];
+    unsigned brief_running;
+    uint64_t brief_begun;
+    unsigned wait_score; /* It is high if the last brief jobs have waited, as for a disk. */
+    bool is_watched;     /* An idle thread will look at the queued jobs again by itself. */
 };
 
 struct uv_workers {
@@ -34,6 +38,7 @@ struct uv_workers {
     struct list finished; /* struct env_work, waiting for done() */
     uv_async_t wake;      /* wakes the loop when jobs have finished */
     bool is_ending;
+    unsigned brief_max; /* threads of a crew for brief jobs that do not wait */
 };
 
 struct uv_env {

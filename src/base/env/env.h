@@ -64,6 +64,8 @@ struct env_work {
     void (*run)(struct env_work *w);
     void (*done)(struct env_work *w);
     enum env_crew crew;
+    /* It takes 2 ms at most and seldom waits, so it may queue behind others of its kind. */
+    bool is_brief;
     /* private */
     struct list link;
 };

@@ -215,7 +215,7 @@ static struct env_work *job_create(struct store *s, enum store_priority priority
     struct store_queue *q = &s->queues[priority];
     struct read_job *job = mem_alloc(sizeof *job + q->job_keys * sizeof job->lookups[0]);
     *job = (struct read_job){
-        .work = {.run = job_run, .done = job_done},
+        .work = {.run = job_run, .done = job_done, .is_brief = true},
         .store = s,
         .priority = priority,
     };

@@ -180,6 +180,35 @@ static void calling_done(struct env_work *work)
     }
 }
 
+/* All threads but one hang in brief jobs, until a further brief job has run. */
+TEST(brief_jobs_do_not_stay_behind_those_that_hang)
+{
+    struct world w;
+    world_init(&w);
+    static struct waiting_job readers[ENV_CREW_SIZE_MAX];
+    const struct env_work brief = {.crew = ENV_CREW_READ, .is_brief = true};
+    sem_t goes_on;
+    unsigned count = env_crew_size(ENV_CREW_READ) - 1;
+    unsigned left = count;
+    CHECK_EQ(sem_init(&goes_on, 0, 0), 0);
+    for (unsigned i = 0; i < count; i++) {
+        readers[i] = (struct waiting_job){brief, .w = &w, .goes_on = &goes_on, .left = &left};
+        readers[i].work.run = waiting_run;
+        readers[i].work.done = waiting_done;
+        env_work_submit(w.env, &readers[i].work);
+    }
+    struct calling_job last = {brief, &goes_on};
+    last.work.run = calling_run;
+    last.work.done = calling_done;
+    env_work_submit(w.env, &last.work);
+    world_run(&w);
+    for (unsigned i = 0; i < count; i++) {
+        CHECK(readers[i].was_called);
+    }
+    world_deinit(&w);
+    CHECK_EQ(sem_destroy(&goes_on), 0);
+}
+
 /* More readers than there are workers, none of which ends before the log has written. */
 TEST(log_does_not_wait_for_readers)
 {
