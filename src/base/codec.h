@@ -82,6 +82,14 @@ static inline uint64_t decode_u64(struct decoder *d)
     return field.size > 0 ? get_u64_le(field.data) : 0;
 }
 
+static inline double decode_double(struct decoder *d)
+{
+    uint64_t bits = decode_u64(d);
+    double value = 0;
+    memcpy(&value, &bits, sizeof value);
+    return value;
+}
+
 /* A byte above 1 fails the decoder. */
 static inline bool decode_bool(struct decoder *d)
 {
@@ -190,6 +198,13 @@ static inline void buf_append_u32(struct buf *b, uint32_t value)
 static inline void buf_append_u64(struct buf *b, uint64_t value)
 {
     put_u64_le(encoder_append(b, sizeof value).at, value);
+}
+
+static inline void buf_append_double(struct buf *b, double value)
+{
+    uint64_t bits = 0;
+    memcpy(&bits, &value, sizeof bits);
+    buf_append_u64(b, bits);
 }
 
 /* Appends the size in 32 bits, and then the bytes. */

@@ -3,6 +3,7 @@
 #include <cmath>
 #include <cstdlib>
 #include <cstring>
+#include <string>
 
 extern "C" {
 #include "base/decimal_double.h"
@@ -53,6 +54,28 @@ char *lay_out(char *out, const char *digits, int count, int exponent)
 
 } // namespace
 
+size_t decimal_digits_of_double(double value, char room[DECIMAL_DOUBLE_BYTES], int *out_exponent)
+{
+    char *end = room + DECIMAL_DOUBLE_BYTES - 1;
+    *std::to_chars(room, end, std::fabs(value), std::chars_format::scientific).ptr = '\0';
+    size_t size = strcspn(room, "e");
+    *out_exponent = static_cast<int>(strtol(room + size + 1, nullptr, 10));
+    if (size > 1) {
+        memmove(room + 1, room + 2, --size - 1); /* This removes the point. */
+    }
+    return size;
+}
+
+double decimal_to_double(const char *text, size_t size)
+{
+    double value = 0;
+    /* from_chars is five times as fast, but does not tell too large from too small. */
+    if (std::from_chars(text, text + size, value).ec == std::errc::result_out_of_range) {
+        return strtod(std::string(text, size).c_str(), nullptr);
+    }
+    return value;
+}
+
 size_t decimal_of_double(double value, char room[DECIMAL_DOUBLE_BYTES])
 {
     char *out = room;
@@ -68,15 +91,10 @@ size_t decimal_of_double(double value, char room[DECIMAL_DOUBLE_BYTES])
     } else if (value <= 0x1p62 && value == std::floor(value)) {
         out = std::to_chars(out, room + DECIMAL_DOUBLE_BYTES, static_cast<long long>(value)).ptr;
     } else {
-        char text[DECIMAL_DOUBLE_BYTES] = {};
-        std::to_chars(text, text + sizeof text - 1, value, std::chars_format::scientific);
-        char *e = strchr(text, 'e');
-        char *digits = text;
-        if (text[1] == '.') {
-            *++digits = text[0];
-        }
-        int exponent = static_cast<int>(strtol(e + 1, nullptr, 10));
-        out = lay_out(out, digits, static_cast<int>(e - digits), exponent);
+        char digits[DECIMAL_DOUBLE_BYTES];
+        int exponent = 0;
+        size_t count = decimal_digits_of_double(value, digits, &exponent);
+        out = lay_out(out, digits, static_cast<int>(count), exponent);
     }
     return static_cast<size_t>(out - room);
 }

@@ -8,5 +8,9 @@
 
 /* Returns the size of the text, which has no final zero. It may be inf, -inf or nan. */
 size_t decimal_of_double(double value, char room[DECIMAL_DOUBLE_BYTES]);
+/* Returns how many digits that text has. The finite value is ±d.ddd times ten to the exponent. */
+size_t decimal_digits_of_double(double value, char room[DECIMAL_DOUBLE_BYTES], int *out_exponent);
+/* Returns the nearest double, which may be infinite. It is 0 if the text is no number. */
+double decimal_to_double(const char *text, size_t size);
 
 #endif

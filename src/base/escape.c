@@ -1,7 +1,13 @@
 #include "base/escape.h"
 
-/* Returns the size of the first character of text, or 0 if it is not valid UTF-8 (RFC 3629). */
-static size_t utf8_size(struct bytes text)
+#include <ctype.h>
+
+#define UNIT_ESCAPE_BYTES 6u
+#define HIGH_SURROGATES 0xd800
+#define LOW_SURROGATES 0xdc00
+#define SURROGATES 0x400
+
+size_t utf8_size(struct bytes text)
 {
     uint8_t first = text.data[0];
     size_t size = first < 0x80 ? 1 : first < 0xc2 ? 0 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
@@ -18,6 +24,64 @@ static size_t utf8_size(struct bytes text)
     bool is_surrogate = first == 0xed && second > 0x9f;
     bool is_beyond = first == 0xf4 && second > 0x8f;
     return is_overlong || is_surrogate || is_beyond ? 0 : size;
+}
+
+struct bytes utf8_encode(uint32_t code, uint8_t room[UTF8_BYTES_MAX])
+{
+    static const uint8_t first_bits[] = {0x00, 0xc0, 0xe0, 0xf0};
+    unsigned more = code < 0x80 ? 0 : code < 0x800 ? 1 : code < 0x10000 ? 2 : 3;
+    room[0] = (uint8_t)(first_bits[more] | code >> 6 * more);
+    for (unsigned i = 1; i <= more; i++) {
+        room[i] = (uint8_t)(0x80 | (code >> 6 * (more - i) & 0x3f));
+    }
+    return bytes_of(room, more + 1);
+}
+
+/* Returns the number in an escape such as \u00e9, or -1 if there is no such escape. */
+static int32_t read_code_unit(struct bytes text)
+{
+    int32_t unit = 0;
+    if (text.size < UNIT_ESCAPE_BYTES || text.data[0] != '\\' || text.data[1] != 'u') {
+        return -1;
+    }
+    for (size_t i = 2; i < UNIT_ESCAPE_BYTES; i++) {
+        uint8_t c = text.data[i];
+        if (!isxdigit(c)) {
+            return -1;
+        }
+        unit = unit * 16 + (isdigit(c) ? c - '0' : (c | 0x20) - 'a' + 10);
+    }
+    return unit;
+}
+
+static bool is_among(int32_t unit, int32_t surrogates)
+{
+    return unit >= surrogates && unit < surrogates + SURROGATES;
+}
+
+size_t escape_read_json(struct bytes text, uint32_t *out_code)
+{
+    static const char letters[] = "\"\\/bfnrt";
+    static const uint8_t meanings[] = "\"\\/\b\f\n\r\t";
+    const char *letter = text.size > 1 ? memchr(letters, text.data[1], sizeof letters - 1) : NULL;
+    if (letter != NULL) {
+        *out_code = meanings[letter - letters];
+        return 2;
+    }
+    int32_t unit = read_code_unit(text);
+    if (unit < 0 || is_among(unit, LOW_SURROGATES)) {
+        return 0;
+    }
+    if (!is_among(unit, HIGH_SURROGATES)) {
+        *out_code = (uint32_t)unit;
+        return UNIT_ESCAPE_BYTES;
+    }
+    int32_t low = read_code_unit(bytes_from(text, UNIT_ESCAPE_BYTES));
+    if (!is_among(low, LOW_SURROGATES)) {
+        return 0;
+    }
+    *out_code = (uint32_t)(0x10000 + (unit - HIGH_SURROGATES) * SURROGATES + low - LOW_SURROGATES);
+    return ESCAPE_JSON_BYTES_MAX;
 }
 
 /* Returns true for characters that can control a terminal: C0, DEL and C1. */

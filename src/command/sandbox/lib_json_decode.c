@@ -3,13 +3,10 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "base/escape.h"
 #include "command/sandbox/lib_json.h"
 
 #define WORK_SCANNED_BYTE 2u
-#define UNICODE_ESCAPE_BYTES 6u
-#define HIGH_SURROGATES 0xd800
-#define LOW_SURROGATES 0xdc00
-#define SURROGATES 0x400
 
 /* The tokens up to TOKEN_END are one byte each, in the order of `punctuation`. */
 enum token {
@@ -86,68 +83,17 @@ static inline size_t span(const struct json_decoder *d, bool (*is_of_kind)(char 
 
 /* ---- strings --------------------------------------------------------------------------------- */
 
-/* Returns the number in an escape such as \u00e9, or -1 if there is no such escape. */
-static int32_t read_code_unit(const char *at)
+static bool take_escape(struct json_decoder *d)
 {
-    int32_t unit = 0;
-    if (at[0] != '\\' || at[1] != 'u') {
-        return -1;
+    uint8_t room[UTF8_BYTES_MAX];
+    uint32_t code = 0;
+    size_t size = escape_read_json(bytes_of(d->at, strnlen(d->at, ESCAPE_JSON_BYTES_MAX)), &code);
+    struct bytes character = utf8_encode(code, room);
+    for (size_t i = 0; size > 0 && i < character.size; i++) {
+        lib_builder_add_byte(&d->unescaped, character.data[i]);
     }
-    for (size_t i = 2; i < UNICODE_ESCAPE_BYTES; i++) {
-        uint8_t c = (uint8_t)at[i];
-        if (!isxdigit(c)) {
-            return -1;
-        }
-        unit = unit * 16 + (isdigit(c) ? c - '0' : (c | 0x20) - 'a' + 10);
-    }
-    return unit;
-}
-
-static void add_utf8(struct lib_builder *b, int32_t code)
-{
-    static const uint8_t first_bits[] = {0x00, 0xc0, 0xe0, 0xf0};
-    int more = (code >= 0x80) + (code >= 0x800) + (code >= 0x10000);
-    lib_builder_add_byte(b, (uint8_t)(first_bits[more] | code >> 6 * more));
-    while (more-- > 0) {
-        lib_builder_add_byte(b, (uint8_t)(0x80 | (code >> 6 * more & 0x3f)));
-    }
-}
-
-static bool is_among(int32_t unit, int32_t surrogates)
-{
-    return unit >= surrogates && unit < surrogates + SURROGATES;
-}
-
-static bool take_unicode_escape(struct json_decoder *d)
-{
-    int32_t code = read_code_unit(d->at);
-    if (code < 0 || is_among(code, LOW_SURROGATES)) {
-        return false;
-    }
-    if (is_among(code, HIGH_SURROGATES)) {
-        int32_t low = read_code_unit(d->at + UNICODE_ESCAPE_BYTES);
-        if (!is_among(low, LOW_SURROGATES)) {
-            return false;
-        }
-        code = 0x10000 + (code - HIGH_SURROGATES) * SURROGATES + (low - LOW_SURROGATES);
-        d->at += UNICODE_ESCAPE_BYTES;
-    }
-    d->at += UNICODE_ESCAPE_BYTES;
-    add_utf8(&d->unescaped, code);
-    return true;
-}
-
-static bool take_short_escape(struct json_decoder *d)
-{
-    static const char letters[] = "\"\\/bfnrt";
-    static const uint8_t meanings[] = "\"\\/\b\f\n\r\t";
-    const char *letter = memchr(letters, d->at[1], sizeof letters - 1);
-    if (letter == NULL) {
-        return false;
-    }
-    lib_builder_add_byte(&d->unescaped, meanings[letter - letters]);
-    d->at += 2;
-    return true;
+    d->at += size;
+    return size > 0;
 }
 
 static bool is_literal(char c)
@@ -173,7 +119,7 @@ static enum token take_string(struct json_decoder *d)
             break;
         }
         bool is_unicode = d->at[1] == 'u';
-        if (is_unicode ? !take_unicode_escape(d) : !take_short_escape(d)) {
+        if (!take_escape(d)) {
             return invalid(d, is_unicode ? "invalid unicode escape code" : "invalid escape code");
         }
     }
