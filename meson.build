@@ -165,6 +165,7 @@ subdir('src/replication/consensus')
 
 subdir('src/model/data')
 subdir('src/model/evict')
+subdir('src/model/json')
 subdir('src/model/keyspace')
 subdir('src/model/lock')
 subdir('src/model/format')

@@ -11,6 +11,7 @@ fuzz_targets = {
     'entry': 'format',
     'forward': 'router',
     'history': 'format',
+    'json': 'json',
     'libraries': 'sandbox',
     'lineage': 'cluster',
     'load': 'cluster',

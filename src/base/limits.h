@@ -71,6 +71,26 @@
 #define LIMIT_WORKTABLE_ELEMENTS 4194304u
 /* Limits the total size of the elements that one command sorts or combines. */
 #define LIMIT_WORKTABLE_BYTES (256u * MIB)
+/* Limits how deeply the arrays and objects of a JSON document nest. */
+#define LIMIT_JSON_DEPTH 128u
+/* Limits a path of a JSON command. */
+#define LIMIT_JSON_PATH_BYTES (64u * KIB)
+/* Limits how deeply the filters, parentheses and functions of a path nest. */
+#define LIMIT_JSON_FILTER_DEPTH 16u
+/* Limits the values that one path selects. */
+#define LIMIT_JSON_MATCHES 4194304u
+/* Limits the work of a JSON command, as passes over its document for each path. */
+#define LIMIT_JSON_PASSES 64u
+/* Is the work that a JSON command may do on top of those passes, in about nanoseconds. */
+#define LIMIT_JSON_WORK_MIN 134217728u
+/* Limits that work in all, however large the documents are. */
+#define LIMIT_JSON_WORK_MAX 4000000000u
+/* Limits a Bloom filter with all its parts. That is enough for 380 million items at 1 %. */
+#define LIMIT_BLOOM_BYTES LIMIT_BITMAP_BYTES
+/* Limits the parts of a Bloom filter. It gets a further one whenever it is full. */
+#define LIMIT_BLOOM_PARTS 512u
+/* Limits the bits that one command tests in a Bloom filter. */
+#define LIMIT_BLOOM_PROBES 8388608u
 /* Limits the text of a score or another floating-point number. */
 #define LIMIT_FLOAT_BYTES (5u * KIB - 1u)
 /* Limits the total size of the strings that one BITOP reads. A key counts each time it is named. */

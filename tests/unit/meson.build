@@ -103,6 +103,7 @@ unit_tests = {
         'zones',
     ],
     'model/data': ['group_set', 'row', 'slot', 'slot_table', 'topology', 'traffic'],
+    'model/json': ['json'],
     'model/lock': ['leases', 'limits', 'notice', 'request', 'rows', 'split', 'table', 'table_random'],
     'messaging/pubsub': ['work_queue', 'crowds', 'links', 'pubsub', 'pubsub_random'],
     'replication/clock': ['clock'],
