@@ -13,6 +13,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "command/rdb/collection.h"
+#include "command/rdb/module.h"
 #include "command/rdb/stream.h"
 
 #define VERSION 12u
@@ -49,6 +50,29 @@ static void check_string(struct bytes payload)
         check_again(value);
     }
     buf_deinit(&scratch);
+}
+
+/* Tries the payload as a module's value, whatever its type says. */
+static void check_module(struct bytes payload)
+{
+    struct buf stored = buf_empty(MIB);
+    struct buf dumped = buf_empty(BUF_UNBOUNDED);
+    struct buf again = buf_empty(MIB);
+    struct object object = {0};
+    if (payload.size > RDB_FOOTER_BYTES &&
+        rdb_module_read(&unpaused, SEED, rdb_value_of(payload).bytes, &stored, &object.type) ==
+            RDB_GOOD) {
+        struct string s;
+        object.value = buf_bytes(&stored);
+        string_open(&s, &unpaused, bytes_of_text("k"), &object);
+        ensure(rdb_module_write(&s, &(struct rdb_output){.buf = &dumped}));
+        ensure(rdb_module_read(&unpaused, SEED, buf_bytes(&dumped), &again, &object.type) ==
+               RDB_GOOD);
+        ensure(bytes_equal(buf_bytes(&again), buf_bytes(&stored)));
+    }
+    buf_deinit(&stored);
+    buf_deinit(&dumped);
+    buf_deinit(&again);
 }
 
 /*
@@ -102,6 +126,7 @@ static void check_payload(struct bytes payload)
 {
     if (rdb_check_footer(&unpaused, payload, true) == RDB_GOOD) {
         check_string(payload);
+        check_module(payload);
         check_collection(payload);
     }
 }

@@ -138,6 +138,7 @@ enum level {
     LEVEL_WHOLE_ELEMENTS = 25, /* A budget admits one stored element of any size. */
     LEVEL_QUIET_STREAMS = 25,  /* WATCH does not see the work of consumer groups. */
     LEVEL_SCRUB = 25,          /* The replicas of a group compare their rows. */
+    LEVEL_MODULE_TYPES = 25,   /* There are JSON documents and Bloom filters. */
     LEVEL_NEWEST = LEVEL_SWITCHOVER,
 };
 

@@ -100,6 +100,8 @@ enum command_section {
     SECTION_CLUSTER,
     SECTION_LOCKS,
     SECTION_CHANGES,
+    SECTION_JSON,
+    SECTION_BLOOM,
 };
 
 /* This describes to COMMAND INFO the keys that follow an option. */

@@ -536,6 +536,8 @@ static const struct section {
     [SECTION_CLUSTER] = {"cluster", 0},
     [SECTION_LOCKS] = {"locks", 0},
     [SECTION_CHANGES] = {"changes", 0},
+    [SECTION_JSON] = {"json", CATEGORY_JSON},
+    [SECTION_BLOOM] = {"bf", CATEGORY_BLOOM},
 };
 
 const char *command_section_name(const struct command *command)

@@ -101,14 +101,14 @@ def same_sections(reference, subject):
 
 
 def same_hello(reference, subject):
-    """All but the connection's number and the server's version."""
+    """All but the connection's number, and the server's version and modules."""
     if reference[0] not in "*%" or not reference[1]:
         return reference == subject
     return reference[0] == subject[0] and without_own(reference[1]) == without_own(subject[1])
 
 
 def without_own(elements):
-    own = [elements.index(("$", name)) + 1 for name in (b"id", b"version")]
+    own = [elements.index(("$", name)) + 1 for name in (b"id", b"version", b"modules")]
     return [element[0] if at in own else element for at, element in enumerate(elements)]
 
 

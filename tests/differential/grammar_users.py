@@ -209,6 +209,13 @@ def cat(g) -> Step:
         ((kind, names),) = replies
         return [(kind, sorted(n for n in names if n[1] in IN_BOTH) if kind == "*" else names)]
 
+    def without_modules(replies: list) -> list:
+        ((kind, names),) = replies
+        own = (b"json", b"bloom")
+        return [(kind, [n for n in names if n[1] not in own] if kind == "*" else names)]
+
+    if g.chance(0.1):
+        return Step([[b"ACL", b"CAT"]], normalize=without_modules)
     return Step([[b"ACL", b"CAT", g.word(g.pick(CATEGORIES))]], normalize=in_both)
 
 
@@ -223,7 +230,7 @@ def genpass(g) -> Step:
 
 @production(3, USERS)
 def oddities(g) -> Step:
-    text = """ACL; ACL NOSUCH; ACL CAT; ACL CAT nosuch; ACL CAT read write; ACL WHOAMI; ACL WHOAMI x;
+    text = """ACL; ACL NOSUCH; ACL CAT nosuch; ACL CAT read write; ACL WHOAMI; ACL WHOAMI x;
         ACL LOG x; ACL LOG 0; ACL LOG -1; ACL LOG 1 2; ACL GETUSER nobody; ACL GETUSER default;
         ACL DELUSER default; ACL DELUSER ann default; ACL SETUSER; ACL DRYRUN nobody GET k;
         ACL DRYRUN default; ACL USERS x; CLIENT KILL USER nobody; CLIENT KILL USER ann; AUTH any;

@@ -2,6 +2,7 @@
 """Runs the main workloads through each node, so that an instrumented build leaves its profile."""
 
 import itertools
+import json
 import random
 
 import zk
@@ -30,6 +31,17 @@ def lock_pair(i):
     return [("SET", name, "token", "NX", "PX", 3_600_000), script(RELEASE, 1, name, "token")]
 
 
+def document_visit(i):
+    name = f"document:{i % 100}"
+    document = json.dumps({"lines": [{"name": VALUE, "price": 0.5, "gift": False}] * 9, "n": i})
+    return [
+        ("JSON.SET", name, "$", document),
+        ("JSON.NUMINCRBY", name, "$.n", 1),
+        ("JSON.GET", name, "$.n"),
+        ("BF.INSERT", "seen", "CAPACITY", 100_000, "ITEMS", i),
+    ]
+
+
 def cold(verb, kind, count, rest=tuple, pipeline=1):
     return Workload(lambda _: [(verb, f"{kind}:{random.randrange(count)}", *rest())], pipeline, ())
 
@@ -38,6 +50,7 @@ def cold(verb, kind, count, rest=tuple, pipeline=1):
 CACHED = {
     "rpop": Workload(lambda _: [("RPOP", "active")], 1, ()),  # "take" has filled this list.
     "lock": Workload(lock_pair, 1, ()),
+    "json": Workload(document_visit, 1, ()),
 }
 PUBLISH = {"publish": Workload(lambda _: [("PUBLISH", "news", VALUE)], 1, ())}
 COLD = {

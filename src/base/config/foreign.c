@@ -24,7 +24,7 @@ static const struct foreign table[] = {
     {"loadmodule", .is_refused = true,
      .harmless = "*redisbloom.so* *redisearch.so* *rejson.so* *redistimeseries.so* *libjson.so* "
                  "*libsearch.so* *libvalkey_bloom.so*",
-     .reason = "there are no modules, so their commands are missing"},
+     .reason = "no module is loaded; JSON and Bloom filters are built in"},
     {"sentinel", .is_refused = true,
      .reason = "every node answers as a Sentinel by itself; see sentinel-masters and "
                "listen-sentinel"},
@@ -35,7 +35,7 @@ static const struct foreign table[] = {
     {"enable-module-command enable-protected-configs",
      .reason = "clients can neither load modules nor move files"},
     {"search-* ts-* bf-* cf-* search.* json.* bf.*",
-     .reason = "there are no modules"},
+     .reason = "no module is loaded, and the built-in types have no settings"},
     {"lua-enable-* lua.*",
      .reason = "what scripts may call is fixed"},
     {"debug-context enable-debug-assert use-exit-on-panic watchdog-period key-load-delay",

@@ -5,6 +5,7 @@
 #include "command/admin/admin.h"
 #include "command/admin/client_name.h"
 #include "command/admin/login.h"
+#include "command/admin/modules.h"
 #include "command/argument.h"
 #include "command/command.h"
 
@@ -217,7 +218,7 @@ static void hello_reply(struct command_call *call)
         resp_field_text(out, "role", is_replica ? "replica" : "master");
     }
     resp_write_bulk_text(out, "modules");
-    resp_write_array(out, 0);
+    modules_write(call, resp);
 }
 
 /*

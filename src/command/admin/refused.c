@@ -4,6 +4,7 @@
  * all, so a client that checks for one sees that it is unavailable.
  */
 #include "base/protocol/resp_writer.h"
+#include "command/admin/modules.h"
 #include "command/admin/sync.h"
 #include "command/command.h"
 #include "command/help.h"
@@ -20,6 +21,12 @@ static enum command_result module_list_run(struct command_call *call);
     "ERR replicas follow their leaders by themselves here; see DOUGONG NODES and DOUGONG GROUPS; " \
     "'dougong import --follow' copies a running Redis"
 #define HINT_MODULES "ERR modules cannot be loaded into this server"
+#define HINT_CUCKOO                                                                                \
+    "ERR there are no cuckoo filters; a Bloom filter will do, or a set if items must go"
+#define HINT_SKETCH                                                                                \
+    "ERR there are no count-min sketches; HINCRBY counts exactly, also beyond memory"
+#define HINT_TOP "ERR there is no top-k; ZINCRBY and ZRANGE count and rank exactly"
+#define HINT_DIGEST "ERR there is no t-digest; a sorted set gives exact ranks and quantiles"
 /* A standalone Redis gives the same reply. */
 #define HINT_CLUSTER "ERR This instance has cluster support disabled"
 
@@ -127,6 +134,45 @@ const struct command command_table_refused[] = {
     REFUSED("pfselftest",
             1,
             "ERR this server has no built-in tests; PFADD, PFCOUNT and PFMERGE work as in Redis"),
+    REFUSED("cf.reserve", -2, HINT_CUCKOO),
+    REFUSED("cf.add", -2, HINT_CUCKOO),
+    REFUSED("cf.addnx", -2, HINT_CUCKOO),
+    REFUSED("cf.insert", -2, HINT_CUCKOO),
+    REFUSED("cf.insertnx", -2, HINT_CUCKOO),
+    REFUSED("cf.exists", -2, HINT_CUCKOO),
+    REFUSED("cf.mexists", -2, HINT_CUCKOO),
+    REFUSED("cf.del", -2, HINT_CUCKOO),
+    REFUSED("cf.count", -2, HINT_CUCKOO),
+    REFUSED("cf.scandump", -2, HINT_CUCKOO),
+    REFUSED("cf.loadchunk", -2, HINT_CUCKOO),
+    REFUSED("cf.info", -2, HINT_CUCKOO),
+    REFUSED("cms.initbydim", -2, HINT_SKETCH),
+    REFUSED("cms.initbyprob", -2, HINT_SKETCH),
+    REFUSED("cms.incrby", -2, HINT_SKETCH),
+    REFUSED("cms.query", -2, HINT_SKETCH),
+    REFUSED("cms.merge", -2, HINT_SKETCH),
+    REFUSED("cms.info", -2, HINT_SKETCH),
+    REFUSED("topk.reserve", -2, HINT_TOP),
+    REFUSED("topk.add", -2, HINT_TOP),
+    REFUSED("topk.incrby", -2, HINT_TOP),
+    REFUSED("topk.query", -2, HINT_TOP),
+    REFUSED("topk.count", -2, HINT_TOP),
+    REFUSED("topk.list", -2, HINT_TOP),
+    REFUSED("topk.info", -2, HINT_TOP),
+    REFUSED("tdigest.create", -2, HINT_DIGEST),
+    REFUSED("tdigest.reset", -2, HINT_DIGEST),
+    REFUSED("tdigest.add", -2, HINT_DIGEST),
+    REFUSED("tdigest.merge", -2, HINT_DIGEST),
+    REFUSED("tdigest.min", -2, HINT_DIGEST),
+    REFUSED("tdigest.max", -2, HINT_DIGEST),
+    REFUSED("tdigest.quantile", -2, HINT_DIGEST),
+    REFUSED("tdigest.byrank", -2, HINT_DIGEST),
+    REFUSED("tdigest.byrevrank", -2, HINT_DIGEST),
+    REFUSED("tdigest.cdf", -2, HINT_DIGEST),
+    REFUSED("tdigest.rank", -2, HINT_DIGEST),
+    REFUSED("tdigest.revrank", -2, HINT_DIGEST),
+    REFUSED("tdigest.trimmed_mean", -2, HINT_DIGEST),
+    REFUSED("tdigest.info", -2, HINT_DIGEST),
     REFUSED("asking", 1, HINT_CLUSTER),
     REFUSED("readonly", 1, HINT_CLUSTER),
     REFUSED("readwrite", 1, HINT_CLUSTER),
@@ -150,6 +196,6 @@ const struct command command_table_refused[] = {
 
 static enum command_result module_list_run(struct command_call *call)
 {
-    resp_write_array(call->reply, 0);
+    modules_write(call, call->resp);
     return COMMAND_DONE;
 }

@@ -162,7 +162,7 @@ static enum command_result encoding_run(struct command_call *call)
     if (!look(call, &object, &result)) {
         return result;
     }
-    if (object.type != OBJECT_TYPE_STRING) {
+    if (type_is_tree(object.type)) {
         return tell_tree_encoding(call, &object);
     }
     resp_write_bulk_text(call->reply, string_encoding(&object));

@@ -4,6 +4,7 @@
 #include "base/protocol/resp_writer.h"
 #include "command/argument.h"
 #include "command/rdb/collection.h"
+#include "command/rdb/module.h"
 #include "command/rdb/stream.h"
 #include "command/types/collection.h"
 #include "command/types/string_access.h"
@@ -109,6 +110,33 @@ static enum command_result dump_collection(struct command_call *call, const stru
         object->type == OBJECT_TYPE_STREAM ? "XRANGE" : "LRANGE, HSCAN, SSCAN or ZSCAN");
 }
 
+static enum command_result dump_module(struct command_call *call, const struct object *object)
+{
+    struct string value;
+    struct buf payload = buf_empty(BUF_UNBOUNDED);
+    size_t size = string_size_of(object);
+    if (size > LIMIT_VALUE_BYTES - RDB_MODULE_EXTRA_BYTES) {
+        return command_failf(call,
+                             "ERR the payload would be larger than %u bytes: copy the key with %s",
+                             LIMIT_VALUE_BYTES,
+                             rdb_module_of(object->type)->copied_by);
+    }
+    if (!budget_allows_reply(call->view, call->reply, size)) {
+        return COMMAND_NOT_CACHED;
+    }
+    string_open(&value, call->view, call->args[1], object);
+    buf_append_u8(&payload, RDB_TYPE_MODULE_2);
+    bool is_written = rdb_module_write(&value, &(struct rdb_output){.buf = &payload});
+    bool is_done = is_written && rdb_append_footer(call->view, &payload, 0) &&
+                   command_write_bulk(call, buf_bytes(&payload));
+    string_close(&value);
+    buf_deinit(&payload);
+    if (!is_written && string_is_ok(&value)) {
+        return command_fail(call, "ERR the stored value is unsound; delete it");
+    }
+    return is_done ? COMMAND_DONE : COMMAND_NOT_CACHED;
+}
+
 static enum command_result dump_run(struct command_call *call)
 {
     struct object object;
@@ -123,6 +151,9 @@ static enum command_result dump_run(struct command_call *call)
     ensure(s == STATUS_OK);
     if (object.type == OBJECT_TYPE_STRING) {
         return dump_string(call, &object);
+    }
+    if (rdb_module_of(object.type) != NULL) {
+        return dump_module(call, &object);
     }
     /* Below this level, a replica may run an older build, whose reply must be the same. */
     if (call->level < LEVEL_SETS) {
@@ -261,13 +292,25 @@ static enum command_result restore_expired(struct command_call *call)
     return COMMAND_DONE;
 }
 
-static enum command_result restore_string(struct command_call *call, uint64_t expires_ms)
+static bool is_module(struct bytes payload)
+{
+    return payload.size > RDB_FOOTER_BYTES && payload.data[0] == RDB_TYPE_MODULE_2;
+}
+
+/* Restores a string, or a module's value, which is stored like one. */
+static enum command_result restore_bytes(struct command_call *call, uint64_t expires_ms)
 {
     enum command_result result;
     struct object object = {.type = OBJECT_TYPE_STRING, .expires_ms = expires_ms};
     struct buf scratch = buf_empty(LIMIT_VALUE_BYTES);
-    enum rdb_verdict verdict =
-        rdb_string_restore(call->view, call->args[3], &scratch, &object.value);
+    enum rdb_verdict verdict;
+    if (call->level >= LEVEL_MODULE_TYPES && is_module(call->args[3])) {
+        struct bytes value = rdb_value_of(call->args[3]).bytes;
+        verdict = rdb_module_read(call->view, call->seed, value, &scratch, &object.type);
+        object.value = buf_bytes(&scratch);
+    } else {
+        verdict = rdb_string_restore(call->view, call->args[3], &scratch, &object.value);
+    }
     if (verdict == RDB_GOOD) {
         resp_write_simple(call->reply, "OK");
         result = is_past(call, expires_ms) ? restore_expired(call)
@@ -333,10 +376,12 @@ static enum command_result restore_payload(struct command_call *call,
     if (verdict != RDB_GOOD) {
         return restore_refuse(call, verdict);
     }
-    if (takes_collections && !is_string(call->args[3])) {
+    bool is_bytes =
+        is_string(call->args[3]) || (call->level >= LEVEL_MODULE_TYPES && is_module(call->args[3]));
+    if (takes_collections && !is_bytes) {
         return restore_collection(call, expiry_of(call, o));
     }
-    return restore_string(call, expiry_of(call, o));
+    return restore_bytes(call, expiry_of(call, o));
 }
 
 static enum command_result restore_run(struct command_call *call)
@@ -359,5 +404,8 @@ static enum command_result restore_run(struct command_call *call)
 static uint64_t restore_growth(const struct bytes *args, size_t arg_count)
 {
     (void)arg_count;
+    if (is_module(args[3])) {
+        return MIN(rdb_unpacked_size_max(args[3]), LIMIT_VALUE_BYTES);
+    }
     return is_string(args[3]) ? rdb_string_size_max(args[3]) : rdb_collection_size_max(args[3]);
 }

@@ -32,6 +32,7 @@ struct rdb_input {
     struct view *view;
     struct decoder left;
     uint64_t unpacked_bytes;  /* of all strings so far */
+    uint64_t seed;            /* for the hash tables of a module's reader */
     enum rdb_verdict verdict; /* The first failure sticks. */
     bool is_of_file;
     bool is_too_large;  /* In a file this replaces that verdict. The contents then mean nothing. */

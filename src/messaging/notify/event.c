@@ -71,6 +71,22 @@ static const struct {
     [EVENT_XGROUP_DESTROY] = {"xgroup-destroy", EVENTS_STREAM},
     [EVENT_XGROUP_CREATECONSUMER] = {"xgroup-createconsumer", EVENTS_STREAM},
     [EVENT_XGROUP_DELCONSUMER] = {"xgroup-delconsumer", EVENTS_STREAM},
+    [EVENT_JSON_SET] = {"json.set", EVENTS_MODULE},
+    [EVENT_JSON_DEL] = {"json.del", EVENTS_MODULE},
+    [EVENT_JSON_MERGE] = {"json.merge", EVENTS_MODULE},
+    [EVENT_JSON_MSET] = {"json.mset", EVENTS_MODULE},
+    [EVENT_JSON_NUMINCRBY] = {"json.numincrby", EVENTS_MODULE},
+    [EVENT_JSON_NUMMULTBY] = {"json.nummultby", EVENTS_MODULE},
+    [EVENT_JSON_TOGGLE] = {"json.toggle", EVENTS_MODULE},
+    [EVENT_JSON_CLEAR] = {"json.clear", EVENTS_MODULE},
+    [EVENT_JSON_STRAPPEND] = {"json.strappend", EVENTS_MODULE},
+    [EVENT_JSON_ARRAPPEND] = {"json.arrappend", EVENTS_MODULE},
+    [EVENT_JSON_ARRINSERT] = {"json.arrinsert", EVENTS_MODULE},
+    [EVENT_JSON_ARRPOP] = {"json.arrpop", EVENTS_MODULE},
+    [EVENT_JSON_ARRTRIM] = {"json.arrtrim", EVENTS_MODULE},
+    [EVENT_BF_RESERVE] = {"bf.reserve", EVENTS_MODULE},
+    [EVENT_BF_ADD] = {"bf.add", EVENTS_MODULE},
+    [EVENT_BF_LOADCHUNK] = {"bf.loadchunk", EVENTS_MODULE},
 };
 
 const char *event_name(enum event event)

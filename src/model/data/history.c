@@ -9,11 +9,11 @@
 #define HAS_PAGES 0x20u
 #define IS_NEW_EXTENT 0x40u
 #define HAS_LONG_KEY 0x80u
-/* The second has its database, and the type above that. */
+/* The second has its database, and the type above that. A higher type is 0 there, and follows. */
 #define TYPE_SHIFT 5u
+#define SHORT_TYPES_END (1u << (8 - TYPE_SHIFT))
 
-_Static_assert(DATABASE_COUNT <= 1u << TYPE_SHIFT && OBJECT_TYPE_END <= 1u << (8 - TYPE_SHIFT),
-               "database and type share a byte");
+_Static_assert(DATABASE_COUNT <= 1u << TYPE_SHIFT, "database and type share a byte");
 _Static_assert(LIMIT_HISTORY_VALUE_BYTES <= UINT16_MAX, "the size of a value has two bytes");
 
 void history_point_append(struct buf *out, struct history_point point)
@@ -38,7 +38,10 @@ size_t history_header_encode(const struct history_record *r, uint8_t out[HISTORY
     encode_u8(&e,
               (uint8_t)(r->kind | (r->has_value ? HAS_VALUE : 0) | (r->has_pages ? HAS_PAGES : 0) |
                         (r->is_new_extent ? IS_NEW_EXTENT : 0) | (is_long ? HAS_LONG_KEY : 0)));
-    encode_u8(&e, (uint8_t)(r->database | r->type << TYPE_SHIFT));
+    encode_u8(&e, (uint8_t)(r->database | (r->type < SHORT_TYPES_END ? r->type << TYPE_SHIFT : 0)));
+    if (r->type >= SHORT_TYPES_END) {
+        encode_u8(&e, (uint8_t)r->type);
+    }
     if (r->kind == HISTORY_PAGE) {
         encode_u32(&e, r->page);
     } else {
@@ -76,7 +79,7 @@ void history_record_append(struct buf *out, const struct history_record *r)
 static bool is_consistent(const struct history_record *r)
 {
     bool is_put = r->kind == HISTORY_SET || r->kind == HISTORY_REWRITTEN;
-    bool is_plain = r->kind == HISTORY_SET && r->type == OBJECT_TYPE_STRING && !r->has_pages;
+    bool is_plain = r->kind == HISTORY_SET && object_has_readable_value(r->type) && !r->has_pages;
     return r->kind >= HISTORY_SET && r->kind <= HISTORY_SPLIT && database_has_rows(r->database) &&
            r->type < OBJECT_TYPE_END && (r->type != 0) == history_has_key(r->kind) &&
            (is_plain || !r->has_value) && (is_put || !r->has_pages) &&
@@ -97,6 +100,10 @@ static void decode_header(struct decoder *d, struct history_record *r)
         .is_new_extent = (first & IS_NEW_EXTENT) != 0,
     };
     bool is_long = (first & HAS_LONG_KEY) != 0;
+    if (r->type == 0 && history_has_key(r->kind)) {
+        r->type = (enum object_type)decode_u8(d);
+        decoder_require(d, r->type >= SHORT_TYPES_END);
+    }
     if (r->kind == HISTORY_PAGE) {
         r->page = decode_u32(d);
     } else {

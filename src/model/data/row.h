@@ -205,6 +205,8 @@ enum object_type {
     OBJECT_TYPE_SET = 4,
     OBJECT_TYPE_ZSET = 5,
     OBJECT_TYPE_STREAM = 6,
+    OBJECT_TYPE_JSON = 7,
+    OBJECT_TYPE_BLOOM = 8,
     OBJECT_TYPE_END
 };
 
@@ -237,6 +239,12 @@ struct object {
 static inline bool object_may_be_quiet(enum object_type type)
 {
     return type == OBJECT_TYPE_STREAM || type == OBJECT_TYPE_ZSET;
+}
+
+/* Returns true if the value in a row is what clients read, so that the change feed may carry it. */
+static inline bool object_has_readable_value(enum object_type type)
+{
+    return type == OBJECT_TYPE_STRING || type == OBJECT_TYPE_JSON;
 }
 
 /* The operation counter is raised to this multiple of the time in ms (LOCK-12, LOCK-18). */

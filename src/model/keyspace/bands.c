@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "model/keyspace/string/string.h"
 #include "model/keyspace/tree/tree.h"
+#include "model/keyspace/type.h"
 #include "model/keyspace/view_local_internal.h"
 
 /* Pages with single large elements end a collection's sampling, and the round, at this size. */
@@ -116,7 +117,7 @@ static void remove_key(struct database *d, unsigned band)
 
 uint64_t bands_bytes_of(struct bytes key, const struct object *object)
 {
-    uint64_t page_bytes = object->type == OBJECT_TYPE_STRING ? STRING_PAGE_BYTES : LIMIT_PAGE_BYTES;
+    uint64_t page_bytes = !type_is_tree(object->type) ? STRING_PAGE_BYTES : LIMIT_PAGE_BYTES;
     bool is_sized = object_has_pages(object) && object->item_bytes > 0;
     uint64_t index_bytes = object_due_ms(object) != 0 ? ROW_KEY_EXPIRY_PREFIX_BYTES + key.size : 0;
     return ROW_KEY_PREFIX_BYTES + key.size + object_size(object) + index_bytes +

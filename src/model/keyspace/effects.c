@@ -111,7 +111,7 @@ static bool read_interim(struct bytes bytes, struct interim *out)
     out->is_deleted = decode_bool(&d);
     out->value = d.rest;
     return !d.has_failed && out->type < OBJECT_TYPE_END &&
-           (out->has_value ? out->type == OBJECT_TYPE_STRING : out->value.size == 0);
+           (out->has_value ? object_has_readable_value(out->type) : out->value.size == 0);
 }
 
 enum status effect_take(struct bytes *effects, struct effect *out_effect)

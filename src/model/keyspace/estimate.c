@@ -8,6 +8,7 @@
 #include "model/keyspace/hash.h"
 #include "model/keyspace/set.h"
 #include "model/keyspace/string/string.h"
+#include "model/keyspace/type.h"
 #include "model/keyspace/zset.h"
 
 #define ROOT_BYTES (16u + BLOCK_HEADER_BYTES)
@@ -111,7 +112,7 @@ uint64_t estimate_total(const struct estimate *e,
         .fields = {.count = e->expiring, .first_ms = e->expiring > 0},
     };
     uint64_t bytes = item_bytes_of(e, type);
-    if (type != OBJECT_TYPE_STRING) {
+    if (type_is_tree(type)) {
         uint64_t link_bytes = ITEM_BYTES + BLOCK_LINK_BYTES + longest_key_of(e, type);
         uint64_t links = bytes / MEAN_LEAF_BYTES_MIN * link_bytes;
         if (bytes + BLOCK_HEADER_BYTES > BLOCK_BYTES_MAX) {

@@ -80,9 +80,9 @@ void history_add_put(struct view_local *v,
         record.has_pages = true;
         record.extent = new->extent.id;
         record.is_new_extent = old == NULL || !extent_is_same(&old->extent, &new->extent);
-    } else if (v->history_value_bytes > 0 &&
-               new->value.size <= v->history_value_bytes &&new->type == OBJECT_TYPE_STRING &&
-               record.kind == HISTORY_SET && v->space.database < LIMIT_DATABASES) {
+    } else if (v->history_value_bytes > 0 && new->value.size <= v->history_value_bytes &&
+               object_has_readable_value(new->type) && record.kind == HISTORY_SET &&
+               v->space.database < LIMIT_DATABASES) {
         record.has_value = true;
         record.value = new->value;
     }

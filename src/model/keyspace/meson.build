@@ -16,6 +16,7 @@ keyspace_lib = static_library(
         'history.c',
         'list.c',
         'loans.c',
+        'murmur.c',
         'overlay.c',
         'pages.c',
         'set.c',

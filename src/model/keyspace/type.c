@@ -1,5 +1,7 @@
 #include "model/keyspace/type.h"
 
+#include <strings.h>
+
 #include "model/keyspace/set.h"
 #include "model/keyspace/stream/stream.h"
 #include "model/keyspace/verify.h"
@@ -38,7 +40,7 @@ static bool list_verify(struct verifier *v, const struct item *item)
 }
 
 const struct type_ops type_table[OBJECT_TYPE_END] = {
-    [OBJECT_TYPE_STRING] = {.name = "string"},
+    [OBJECT_TYPE_STRING] = {.name = "string", .layout = LAYOUT_BYTES},
     [OBJECT_TYPE_LIST] =
         {
             .name = "list",
@@ -99,4 +101,12 @@ const struct type_ops type_table[OBJECT_TYPE_END] = {
             .needs_chore = stream_needs_chore,
             .sweep = stream_sweep,
         },
+    [OBJECT_TYPE_JSON] = {.name = "ReJSON-RL", .layout = LAYOUT_BYTES},
+    [OBJECT_TYPE_BLOOM] = {.name = "MBbloom--", .layout = LAYOUT_BYTES},
 };
+
+bool type_has_name(enum object_type type, struct bytes name)
+{
+    const char *own = type_ops(type)->name;
+    return name.size == strlen(own) && strncasecmp(own, (const char *)name.data, name.size) == 0;
+}

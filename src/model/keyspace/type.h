@@ -17,7 +17,12 @@ struct element_parts {
     double score;        /* 0 unless the type has scores, and never NaN */
 };
 
-/* A string has no tree, and a stream no elements, so their rows are nearly empty. */
+enum type_layout {
+    LAYOUT_TREE,
+    LAYOUT_BYTES, /* as of a string (string/string.h) */
+};
+
+/* Only trees have operations, and a stream has no elements, so many rows are nearly empty. */
 struct type_ops {
     const char *name; /* as TYPE answers it */
     /* OBJECT ENCODING answers these before and after the tree has got a seed. */
@@ -34,6 +39,7 @@ struct type_ops {
     /* These two are NULL if commands leave nothing for a chore to sweep. */
     bool (*needs_chore)(const struct object *object);
     void (*sweep)(struct tree *t); /* does one round */
+    enum type_layout layout;
     bool has_values;
     bool has_scores;  /* never together with values */
     bool is_sortable; /* SORT accepts it. */
@@ -48,5 +54,13 @@ static inline const struct type_ops *type_ops(enum object_type type)
     ensure(type >= OBJECT_TYPE_STRING && type < OBJECT_TYPE_END);
     return &type_table[type];
 }
+
+static inline bool type_is_tree(enum object_type type)
+{
+    return type_ops(type)->layout == LAYOUT_TREE;
+}
+
+/* Compares with the name of the type, ignoring case. */
+bool type_has_name(enum object_type type, struct bytes name);
 
 #endif

@@ -80,7 +80,7 @@ void verifier_open(struct verifier *v, struct execution *execution, const struct
     v->is_damaged = object->expires_ms > INT64_MAX;
     v->view = (struct view){.ops = &ops, .execution = execution};
     v->object = object;
-    if (object->type == OBJECT_TYPE_STRING) {
+    if (!type_is_tree(object->type)) {
         struct sparse sparse;
         v->is_damaged |= !string_has_sound_row(object, &sparse);
     } else {
@@ -105,7 +105,7 @@ static bool is_page_of_string(const struct object *object, uint32_t number, stru
 
 void verifier_page(struct verifier *v, uint32_t number, struct bytes page)
 {
-    if (v->object->type == OBJECT_TYPE_STRING) {
+    if (!type_is_tree(v->object->type)) {
         v->is_damaged |= !is_page_of_string(v->object, number, page);
     } else if (page.size == TREE_FREE_PAGE_BYTES) {
         v->balance += unused_hash(get_u32_le(page.data)) - unused_hash(number);
@@ -145,7 +145,7 @@ static void verify_order(struct verifier *v)
 void verifier_finish(struct verifier *v, struct view *pages)
 {
     enum object_type type = v->object->type;
-    if (type == OBJECT_TYPE_STRING) {
+    if (!type_is_tree(type)) {
         return;
     }
     v->pages = pages;
@@ -163,7 +163,7 @@ void verifier_finish(struct verifier *v, struct view *pages)
 enum status verifier_close(struct verifier *v)
 {
     enum status status = STATUS_OK;
-    if (v->object->type != OBJECT_TYPE_STRING) {
+    if (type_is_tree(v->object->type)) {
         status = tree_status(&v->tree);
         tree_close(&v->tree);
     }

@@ -83,7 +83,7 @@ static void keep_interim(struct write_set *v,
     struct effect e = {EFFECT_INTERIM, v->database, key, .interim = {.is_deleted = is_deleted}};
     if (own != NULL) {
         e.interim.type = own->type;
-        e.interim.has_value = v->history.value_bytes > 0 && own->type == OBJECT_TYPE_STRING &&
+        e.interim.has_value = v->history.value_bytes > 0 && object_has_readable_value(own->type) &&
                               !object_has_pages(own) && own->value.size <= v->history.value_bytes;
         e.interim.value = e.interim.has_value ? own->value : (struct bytes){0};
     }

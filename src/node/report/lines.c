@@ -2,6 +2,9 @@
 
 #include <inttypes.h>
 
+#include "base/level.h"
+#include "command/admin/modules.h"
+
 static void write_command(void *ctx, const struct command_stat *stat)
 {
     struct buf *out = ctx;
@@ -33,6 +36,13 @@ static void write_latency(void *ctx, const struct command_stat *stat)
         buf_printf(out, "%s=%.3f", shown[i].name, (double)time_us);
     }
     buf_append_text(out, "\r\n");
+}
+
+void lines_modules(const struct readings *r, struct buf *out)
+{
+    if (!command_lacks_level(&r->node->server.facts, LEVEL_MODULE_TYPES)) {
+        modules_append_info(out);
+    }
 }
 
 void lines_commands(const struct readings *r, struct buf *out)

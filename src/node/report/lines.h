@@ -8,6 +8,7 @@ void lines_commands(const struct readings *r, struct buf *out);
 void lines_latencies(const struct readings *r, struct buf *out);
 void lines_stages(const struct readings *r, struct buf *out);
 void lines_holds(const struct readings *r, struct buf *out);
+void lines_modules(const struct readings *r, struct buf *out);
 void lines_errors(const struct readings *r, struct buf *out);
 void lines_source(const struct readings *r, struct buf *out);
 void lines_loading_id(const struct readings *r, struct buf *out);

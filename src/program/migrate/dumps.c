@@ -4,7 +4,9 @@
 #include <stdio.h>
 
 #include "base/crc.h"
+#include "base/level.h"
 #include "base/mem.h"
+#include "command/rdb/module.h"
 #include "program/migrate/recreate.h"
 
 /*
@@ -117,6 +119,8 @@ static bool walk(struct traversal *p, const struct import_dump *dumps, size_t co
                 item.obstacle = "its slot belongs to another master; let slots finish moving";
             } else if (target_is_own_key(item.key)) {
                 item.obstacle = "the import needs this key itself";
+            } else if (rdb_module_of(item.type) != NULL && p->target->level < LEVEL_MODULE_TYPES) {
+                item.obstacle = "its type needs a higher level of the cluster; upgrade all nodes";
             }
             /* Nodes with other memory get other batches, so those are another load (IMPORT-2). */
             if (!recreate_check_memory(&item, &p->target->limits) && visit == survey_item) {

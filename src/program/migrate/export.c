@@ -3,6 +3,7 @@
 #include "base/crc.h"
 #include "base/list.h"
 #include "command/rdb/collection.h"
+#include "command/rdb/module.h"
 #include "command/rdb/stream.h"
 #include "gateway/scripts/libraries.h"
 #include "model/keyspace/hash.h"
@@ -112,7 +113,7 @@ static bool append_piece(void *ctx, size_t offset, struct bytes piece)
     return flush_if_full(e);
 }
 
-/* The next three return false unless the value is sound and has been written. */
+/* The next four return false unless the value is sound and has been written. */
 
 static bool write_string(struct exporter *e, const struct backup_record *r)
 {
@@ -122,6 +123,18 @@ static bool write_string(struct exporter *e, const struct backup_record *r)
     rdb_append_length(&e->pending, s.size);
     string_visit(&s, 0, s.size, append_piece, e);
     bool is_done = string_is_ok(&s);
+    string_close(&s);
+    return is_done;
+}
+
+static bool write_module(struct exporter *e, const struct backup_record *r)
+{
+    struct string s;
+    string_open(&s, &e->pages.view, r->key.name, &r->object);
+    begin_key(e, r, RDB_TYPE_MODULE_2);
+    e->tree_end = UINT64_MAX;
+    e->report.module_keys++;
+    bool is_done = rdb_module_write(&s, &e->output);
     string_close(&s);
     return is_done;
 }
@@ -200,9 +213,9 @@ static void write_object(struct exporter *e, struct backup_record *r, uint64_t r
         return;
     }
     object_hide_due_fields(&r->object, range->time_ms);
-    bool is_done = r->object.type == OBJECT_TYPE_STRING
-                       ? write_string(e, r)
-                       : write_tree(e, r, e->read_bytes - read_before);
+    bool is_done = type_is_tree(r->object.type) ? write_tree(e, r, e->read_bytes - read_before)
+                   : rdb_module_of(r->object.type) != NULL ? write_module(e, r)
+                                                           : write_string(e, r);
     if (e->status == STATUS_OK && (!is_done || r->object.expires_ms > INT64_MAX)) {
         e->status = e->pages.status != STATUS_OK ? e->pages.status : refuse_key(r->key, e->error);
     }

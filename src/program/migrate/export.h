@@ -39,6 +39,7 @@ struct export_config {
 struct export_report {
     enum export_dialect dialect;
     uint64_t keys;
+    uint64_t module_keys;  /* Only a server with their modules can load these. */
     uint64_t expired_keys; /* They had expired at the time of the backup, and are left out. */
     uint64_t expiring_fields;
     uint64_t libraries;

@@ -14,7 +14,7 @@
 #include <stdio.h>
 
 #include "base/crc.h"
-#include "model/keyspace/string/string.h"
+#include "command/rdb/module.h"
 #include "program/migrate/inspect.h"
 #include "program/migrate/opcodes.h"
 
@@ -24,18 +24,8 @@
 /* `redis-cli --rdb -` leaves the mark that ends a diskless transfer. */
 #define END_MARK_BYTES 40u
 #define TYPE_ARRAY 28u
-#define MODULE_NAME_BYTES 9u
-#define MODULE_LETTER_BITS 6u
 #define AOF_ADVICE "start Redis on it, and import the dump that SAVE writes"
 
-enum module_field {
-    MODULE_END,
-    MODULE_SIGNED,
-    MODULE_UNSIGNED,
-    MODULE_FLOAT,
-    MODULE_DOUBLE,
-    MODULE_STRING,
-};
 enum array_tag {
     ARRAY_STRING,
     ARRAY_INTEGER,
@@ -252,32 +242,50 @@ static void take_value_of_string(struct rdb_file *f, struct rdb_item *item)
 
 static void skip_module_fields(struct rdb_file *f)
 {
-    for (uint64_t field; is_good(f) && (field = take_count(f)) != MODULE_END;) {
-        if (field == MODULE_STRING) {
+    for (uint64_t field; is_good(f) && (field = take_count(f)) != RDB_FIELD_END;) {
+        if (field == RDB_FIELD_STRING) {
             (void)take_string(f, &f->text);
-        } else if (field == MODULE_FLOAT || field == MODULE_DOUBLE) {
-            (void)decode_bytes(&f->in.left, field == MODULE_FLOAT ? sizeof(float) : sizeof(double));
+        } else if (field == RDB_FIELD_FLOAT || field == RDB_FIELD_DOUBLE) {
+            (void)decode_bytes(&f->in.left,
+                               field == RDB_FIELD_FLOAT ? sizeof(float) : sizeof(double));
         } else {
-            decoder_require(&f->in.left, field == MODULE_SIGNED || field == MODULE_UNSIGNED);
+            decoder_require(&f->in.left, field == RDB_FIELD_SIGNED || field == RDB_FIELD_UNSIGNED);
             (void)take_count(f);
         }
         rdb_file_pass(f, &f->in);
     }
 }
 
-/* The high bits of a module's id spell the name of its type. Returns the obstacle. */
+/* Returns the obstacle. */
 static const char *skip_module(struct rdb_file *f, const char *what)
 {
-    static const char letters[] =
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-    char name[MODULE_NAME_BYTES + 1] = {0};
-    uint64_t id = take_count(f);
-    for (size_t i = 0; i < MODULE_NAME_BYTES; i++, id <<= MODULE_LETTER_BITS) {
-        name[i] = letters[id >> (64 - MODULE_LETTER_BITS)];
-    }
+    char name[RDB_MODULE_NAME_BYTES + 1];
+    rdb_module_name(take_count(f), name);
     skip_module_fields(f);
     (void)snprintf(f->obstacle, sizeof f->obstacle, "%s of a module (%s)", what, name);
     return f->obstacle;
+}
+
+/* The end of the value is found first, so that one that cannot be stored is only an obstacle. */
+static void take_value_of_module(struct rdb_file *f, struct rdb_item *item)
+{
+    const char *unknown = skip_module(f, "it is a value");
+    struct bytes value = item->value.bytes;
+    value.size -= f->in.left.rest.size;
+    buf_clear(&f->text, SIZE_MAX);
+    f->in.is_too_large = false; /* Only the module knows how large its strings may be. */
+    enum rdb_verdict verdict = rdb_module_read(&f->view, value.size, value, &f->text, &item->type);
+    if (verdict == RDB_GOOD) {
+        item->text = buf_bytes(&f->text);
+        item->weight = item->text.size;
+        /* A value that is stored like a bitmap has directories too. */
+        item->estimate.bytes =
+            item->text.size + (item->text.size > LIMIT_VALUE_BYTES ? STRING_FLAT_BYTES : 0);
+    } else if (item->obstacle == NULL) {
+        item->obstacle = verdict == RDB_MODULE      ? unknown
+                         : verdict == RDB_TOO_LARGE ? "it is larger than its type may be here"
+                                                    : "it is malformed, or nested too deeply";
+    }
 }
 
 static void skip_array(struct rdb_file *f)
@@ -313,7 +321,7 @@ static bool walk_value(struct rdb_file *f, struct rdb_item *item)
         item->type = OBJECT_TYPE_STRING;
         take_value_of_string(f, item);
     } else if (item->value.type == RDB_TYPE_MODULE_2) {
-        item->obstacle = skip_module(f, "it is a value");
+        take_value_of_module(f, item);
     } else if (item->value.type == TYPE_ARRAY && f->version < RDB_VALKEY_VERSION_FIRST) {
         item->obstacle = "it is an array";
         skip_array(f);

@@ -23,7 +23,7 @@ struct rdb_item {
     uint64_t database;
     uint64_t expires_ms; /* or 0 */
     struct bytes key;
-    struct bytes text;        /* of a string or a library */
+    struct bytes text;        /* of a string or a library; a module's value as it is stored */
     struct rdb_value value;   /* with exactly its bytes */
     uint64_t weight;          /* about the size of the value once it is stored */
     uint64_t largest;         /* the size of its largest member, field, value or entry */

@@ -4,6 +4,7 @@
 #include <limits.h>
 
 #include "base/crc.h"
+#include "command/rdb/module.h"
 
 #define ID_FORMAT "%" PRIu64 "-%" PRIu64
 /* The elements of one command may each change other pages of a large object. */
@@ -276,10 +277,11 @@ bool recreate_check_memory(struct rdb_item *item, const struct preflight_limits 
     }
     /* All arguments of XADD count as its element. */
     uint64_t element = item->largest + (item->type == OBJECT_TYPE_STREAM ? item->key.size : 0);
+    const struct rdb_module *module = rdb_module_of(item->type);
+    bool goes_in_pieces = rdb_item_is_bitmap(item) || (module != NULL && module->goes_in_pieces);
     if (element > limits->element_bytes) {
         item->obstacle = "an element is too large " MEMORY_HINT;
-    } else if (!rdb_item_is_bitmap(item) &&
-               item->text.size + BATCH_MEMORY_BYTES > limits->request_bytes) {
+    } else if (!goes_in_pieces && item->text.size + BATCH_MEMORY_BYTES > limits->request_bytes) {
         item->obstacle = "its value is too large " MEMORY_HINT;
     }
     return item->obstacle == NULL;
@@ -296,6 +298,16 @@ static void add_bitmap(struct making *m)
         begin(m, "SETRANGE");
         batch_add_words(m->batch, "%zu", at);
         batch_add(m->batch, page);
+    }
+}
+
+static void add_of_module(void *ctx, struct bytes first, struct bytes second)
+{
+    struct making *m = ctx;
+    if (!m->is_stopped) {
+        begin(m, rdb_module_of(m->item->type)->recreated_by);
+        batch_add(m->batch, first);
+        batch_add(m->batch, second);
     }
 }
 
@@ -317,6 +329,8 @@ bool recreate_key(const struct recreation *r, const struct rdb_item *item)
     } else if (item->type == OBJECT_TYPE_STRING) {
         begin(&m, "SET");
         batch_add(r->batch, item->text);
+    } else if (rdb_module_of(item->type) != NULL) {
+        rdb_module_of(item->type)->recreate(item->text, add_of_module, &m);
     } else if (item->type == OBJECT_TYPE_STREAM) {
         add_groups(&m);
         add_entries(&m);

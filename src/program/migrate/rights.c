@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "command/command.h"
+#include "command/rdb/module.h"
 #include "program/migrate/recreate.h"
 
 #define KEY " " TARGET_CHECKPOINT_KEY
@@ -118,6 +119,12 @@ bool rights_check_end(struct rights_check *c)
     for (size_t i = 0; i < COUNT_OF(samples); i++) {
         if (samples[i].need == ALWAYS || (samples[i].need & c->needs) != 0) {
             batch_begin(&c->keys, 0, samples[i].words);
+        }
+    }
+    for (const struct rdb_module *const *m = rdb_modules; *m != NULL; m++) {
+        if ((c->needs & 1u << (*m)->type) != 0) {
+            batch_begin(&c->keys, 0, (*m)->recreated_by);
+            batch_add_words(&c->keys, TARGET_CHECKPOINT_KEY " 0 0");
         }
     }
     target_each_forbidden(c->target, &c->keys, list_refusal, c);

@@ -25,6 +25,9 @@ static const struct {
     /* Among unequal scores, a lexical range depends on the random levels of a skip list. */
     {COMMAND_ID_ZRANGESTORE, 0, "bylex"},
     {COMMAND_ID_ZREMRANGEBYLEX, 0, NULL},
+    /* RedisJSON deletes a document that has become empty only from version 8 on. */
+    {COMMAND_ID_JSON_DEL, 2, NULL},
+    {COMMAND_ID_JSON_FORGET, 2, NULL},
 };
 
 /* These write their first key, and only read the others. */

@@ -115,6 +115,11 @@ static void print_report(const struct job *j, const struct export_report *r)
                "older servers --field-expiry drop\n",
                r->expiring_fields);
     }
+    if (r->module_keys > 0) {
+        printf("keys have types of modules (%" PRIu64 "); only a server with those modules, such "
+               "as Redis 8, loads this dump\n",
+               r->module_keys);
+    }
     if (r->strings_of_two_forms > 0) {
         printf("warning: streams have strings of 16,378 or 2,097,146 bytes (%" PRIu64
                "), on which %s\n",

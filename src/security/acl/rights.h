@@ -42,6 +42,8 @@ enum category {
     CATEGORY_CONNECTION = 1u << 18,
     CATEGORY_TRANSACTION = 1u << 19,
     CATEGORY_SCRIPTING = 1u << 20,
+    CATEGORY_JSON = 1u << 21,
+    CATEGORY_BLOOM = 1u << 22,
 };
 
 /* All lists are borrowed from the rights. */

@@ -3,6 +3,7 @@
 #include "model/keyspace/bands.h"
 #include "model/keyspace/string/string.h"
 #include "model/keyspace/tree/tree.h"
+#include "model/keyspace/type.h"
 #include "shard/shard_internal.h"
 
 struct audit {
@@ -312,7 +313,7 @@ static bool check_bytes(struct audit *a, const struct omap_item *row)
     } else if (row_key_decode(row->key, &space, &key) == STATUS_OK &&
                object_of_row(value, &o) == STATUS_OK) {
         bytes = ROW_KEY_PREFIX_BYTES + key.size + value->size + o.item_bytes;
-        if (o.type == OBJECT_TYPE_STRING) {
+        if (!type_is_tree(o.type)) {
             bytes += (uint64_t)o.extent.count * STRING_PAGE_BYTES;
         } else if (object_has_pages(&o)) {
             bytes += o.item_bytes == 0 ? (uint64_t)o.extent.count * LIMIT_PAGE_BYTES : 0;

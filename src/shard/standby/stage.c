@@ -9,6 +9,7 @@
 #include "base/level.h"
 #include "model/keyspace/pages.h"
 #include "model/keyspace/string/string.h"
+#include "model/keyspace/type.h"
 #include "model/keyspace/verify.h"
 #include "shard/loading/fill.h"
 #include "shard/standby/standby.h"
@@ -210,7 +211,7 @@ static bool fits_stored(struct staging *g)
     g->old = g->stored;
     return (g->old.type == new->type &&object_has_pages(&g->old) &&
             g->old.extent.count <= new->extent.count &&
-            (new->type != OBJECT_TYPE_STRING || string_size_of(&g->old) <= string_size_of(new))) ||
+            (type_is_tree(new->type) || string_size_of(&g->old) <= string_size_of(new))) ||
            fill_fail(f, UNFIT);
 }
 

@@ -20,7 +20,7 @@ def fields(client, *sections):
         if line.startswith("# "):
             found["#"].append(line[2:])
         elif line != "":
-            check(colon == ":" and name not in found, f"line of INFO: {line}")
+            check(colon == ":" and (name not in found or name == "module"), f"line of INFO: {line}")
             found[name] = value
     return found
 

@@ -147,11 +147,14 @@ TEST(select_ranges)
     talk_end(&t);
 }
 
-#define HELLO(resp)                                                                                \
+#define MODULE(map, size, name)                                                                    \
+    map "\r\n$4\r\nname\r\n$" size "\r\n" name "\r\n$3\r\nver\r\n:80000\r\n"                       \
+        "$4\r\npath\r\n$0\r\n\r\n$4\r\nargs\r\n*0\r\n"
+#define HELLO(resp, map)                                                                           \
     "$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$5\r\n7.4.7\r\n$5\r\nproto\r\n:" resp         \
     "\r\n$2\r\nid\r\n:7\r\n$4\r\nmode\r\n$10\r\nstandalone\r\n$4\r\nrole\r\n$6\r\nmaster\r\n$"     \
     "7\r\n"                                                                                        \
-    "modules\r\n*0\r\n"
+    "modules\r\n*2\r\n" MODULE(map, "6", "ReJSON") MODULE(map, "2", "bf")
 #define WRONGPASS "-WRONGPASS invalid username-password pair or user is disabled.\r\n"
 
 TEST(hello_and_auth)
@@ -159,9 +162,9 @@ TEST(hello_and_auth)
     struct talk t;
     talk_start(&t);
     static const char *const lines[][2] = {
-        {"HELLO", "*14\r\n" HELLO("2")},
-        {"HELLO 3", "%7\r\n" HELLO("3")},
-        {"HELLO", "%7\r\n" HELLO("3")},
+        {"HELLO", "*14\r\n" HELLO("2", "*8")},
+        {"HELLO 3", "%7\r\n" HELLO("3", "%4")},
+        {"HELLO", "%7\r\n" HELLO("3", "%4")},
         {"HELLO 4", "-NOPROTO unsupported protocol version\r\n"},
         {"HELLO 1", "-NOPROTO unsupported protocol version\r\n"},
         {"HELLO x", "-ERR Protocol version is not an integer or out of range\r\n"},
@@ -172,9 +175,9 @@ TEST(hello_and_auth)
         {"CLIENT GETNAME", "_\r\n"},
         {"HELLO 2 setname a AUTH foo x", WRONGPASS},
         {"CLIENT GETNAME", "$1\r\na\r\n"},
-        {"HELLO 2 auth default x setname bob", "*14\r\n" HELLO("2")},
+        {"HELLO 2 auth default x setname bob", "*14\r\n" HELLO("2", "*8")},
         {"CLIENT GETNAME", "$3\r\nbob\r\n"},
-        {"HELLO 2 SETNAME ''", "*14\r\n" HELLO("2")},
+        {"HELLO 2 SETNAME ''", "*14\r\n" HELLO("2", "*8")},
         {"CLIENT GETNAME", "$-1\r\n"},
         {"AUTH x",
          "-ERR AUTH <password> called without any password configured for the default user. Are "

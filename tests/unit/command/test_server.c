@@ -163,7 +163,6 @@ TEST(what_does_not_belong_here_is_refused)
     }
     static const struct fake_case cases[] = {
         {"REPLICAOF", "-ERR wrong number of arguments for 'replicaof' command\r\n"},
-        {"MODULE LIST", "*0\r\n"},
         {"MODULE nosuch", "-ERR unknown subcommand 'nosuch'. Try MODULE HELP.\r\n"},
         {"CLUSTER INFO", NO_CLUSTER},
         {"CLUSTER SETSLOT 1 NODE x", NO_CLUSTER},

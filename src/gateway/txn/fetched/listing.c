@@ -190,7 +190,7 @@ static uint64_t next_uncovered(struct txn *t, uint64_t place)
     while (slot < SLOT_COUNT && txn_run_place(t, (uint16_t)slot) == group) {
         slot++;
     }
-    place = (uint64_t)slot << SCAN_CURSOR_SLOT_SHIFT;
+    place = slot < SLOT_COUNT ? (uint64_t)slot << SCAN_CURSOR_SLOT_SHIFT : PLACE_END;
     for (struct bytes chunk; place < PLACE_END && find_chunk(t, place, &chunk);) {
         place = header_of(chunk).end;
     }
@@ -277,8 +277,7 @@ struct listing {
 
 static bool has_type(const struct listing *l, const struct object *object)
 {
-    return !l->options.has_type ||
-           bytes_equal_nocase(l->options.type, type_ops(object->type)->name);
+    return !l->options.has_type || type_has_name(object->type, l->options.type);
 }
 
 static bool spend(struct listing *l, uint64_t work)

@@ -3,6 +3,7 @@
 #include <math.h>
 
 #include "base/endian.h"
+#include "model/keyspace/murmur.h"
 
 #define MAGIC "HYLL"
 #define MAGIC_BYTES 4u
@@ -34,7 +35,6 @@
 #define WORK_RUN 5u /* decoding a run */
 #define WORK_REGISTERS (2u * HYPERLOGLOG_REGISTERS)
 /* Hashing, clearing or moving this many bytes in the cache costs one unit of work. */
-#define HASHED_PER_WORK 2u
 #define MOVED_PER_WORK 16u
 
 static void fail(struct hyperloglog *h, enum hyperloglog_state state)
@@ -331,36 +331,14 @@ void hyperloglog_load(struct hyperloglog *h, struct string *s)
 /* ---- adding and merging ---------------------------------------------------------------------- */
 
 #define MURMUR_SEED UINT64_C(0xadc83b19)
-#define MURMUR_FACTOR UINT64_C(0xc6a4a7935bd1e995)
-#define MURMUR_SHIFT 47u
-#define WORD_BYTES 8u
-#define HASH_PIECE_BYTES (64u * KIB)
 
-static uint64_t fold(uint64_t word)
-{
-    return word ^ word >> MURMUR_SHIFT;
-}
-
-/* This is Austin Appleby's MurmurHash64A with the seed of Redis, in steps. */
 static uint64_t hash_element(struct hyperloglog *h, struct bytes element)
 {
-    uint64_t hash = MURMUR_SEED ^ (element.size * MURMUR_FACTOR);
-    size_t at = 0;
-    for (; element.size - at >= WORD_BYTES; at += WORD_BYTES) {
-        size_t rest = element.size - at;
-        if (at % HASH_PIECE_BYTES == 0 &&
-            !spend(h, MIN(rest, HASH_PIECE_BYTES) / HASHED_PER_WORK)) {
-            return 0;
-        }
-        uint64_t word = fold(get_u64_le(element.data + at) * MURMUR_FACTOR) * MURMUR_FACTOR;
-        hash = (hash ^ word) * MURMUR_FACTOR;
+    uint64_t hash = 0;
+    if (hyperloglog_is_ok(h) && !murmur_hash(h->view, element, MURMUR_SEED, &hash)) {
+        fail(h, HYPERLOGLOG_STOPPED);
     }
-    if (at < element.size) {
-        uint8_t tail[WORD_BYTES] = {0};
-        memcpy(tail, element.data + at, element.size - at);
-        hash = (hash ^ get_u64_le(tail)) * MURMUR_FACTOR;
-    }
-    return fold(fold(hash) * MURMUR_FACTOR);
+    return hash;
 }
 
 void hyperloglog_add(struct hyperloglog *h, struct bytes element)

@@ -2,6 +2,7 @@
 
 #include "base/endian.h"
 #include "base/mem.h"
+#include "model/keyspace/type.h"
 
 #define LENGTH_BYTES 4u
 
@@ -190,6 +191,23 @@ void string_read(struct string *s, size_t offset, size_t size, uint8_t *out_byte
     string_visit(s, offset, size, copy_piece, (void *)&out_bytes);
 }
 
+bool string_peek(struct string *s, size_t offset, uint8_t *out_byte)
+{
+    *out_byte = 0;
+    if (string_is_flat(s) && string_is_ok(s)) {
+        *out_byte = s->object.value.data[offset];
+        return true;
+    }
+    uint32_t number = find_page(s, page_of(offset), page_of(offset));
+    struct blob *page = number != SPARSE_HOLE ? pages_peek(&s->pages, number) : NULL;
+    if (page != NULL && offset % STRING_PAGE_BYTES < page->size) {
+        *out_byte = blob_bytes(page).data[offset % STRING_PAGE_BYTES];
+    }
+    bool is_known = page != NULL || number == SPARSE_HOLE;
+    blob_unref(page);
+    return is_known && string_is_ok(s);
+}
+
 /* Gives the handle its own copy of the bytes, padded with zeros to `size`. */
 static struct bytes make_copy(struct string *s, size_t size)
 {
@@ -303,8 +321,8 @@ void string_save(struct string *s)
 
 bool string_needs_pages(const struct view *view, const struct object *object)
 {
-    return object->value.size > STRING_FLAT_BYTES && object_is_plain(object) &&
-           view_has_pages(view);
+    return object->value.size > STRING_FLAT_BYTES && !object_has_pages(object) &&
+           !type_is_tree(object->type) && view_has_pages(view);
 }
 
 bool string_store(struct view *view, struct bytes key, const struct object *object)

@@ -4,6 +4,8 @@
  * A short or empty page reads as padded with zeros, so a sparse bitmap takes little room. Beyond
  * LIMIT_VALUE_BYTES a string has the form of sparse.h, and is never handled whole.
  *
+ * Objects of all types with LAYOUT_BYTES are stored like this.
+ *
  * As in pages.h, changes stay in the handle until they are saved, and the first failure sticks.
  */
 #ifndef KEYSPACE_STRING_STRING_H
@@ -42,7 +44,8 @@ bool string_needs_pages(const struct view *view, const struct object *object);
  */
 MUST_CHECK bool string_store(struct view *view, struct bytes key, const struct object *object);
 
-/* Borrows view, key and the object's value. object is a string, or NULL for an absent key. */
+/* Borrows view, key and the object's value. object has LAYOUT_BYTES, or is NULL for an absent key.
+ */
 void string_open(struct string *s,
                  struct view *view,
                  struct bytes key,
@@ -84,6 +87,9 @@ void string_visit_stored(struct string *s,
                          void *ctx);
 /* Copies a range within the string. After a failure, a part of out_bytes is left as it was. */
 void string_read(struct string *s, size_t offset, size_t size, uint8_t *out_bytes);
+/* Reads one byte if its page is cached. Otherwise the next read that waits fetches that page too.
+ */
+bool string_peek(struct string *s, size_t offset, uint8_t *out_byte);
 /*
  * Returns all bytes, which are valid until the next call on the handle, or none after a failure.
  * The string must not be sparse.

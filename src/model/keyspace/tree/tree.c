@@ -1,6 +1,7 @@
 #include "base/codec.h"
 #include "model/keyspace/element.h"
 #include "model/keyspace/tree/tree_internal.h"
+#include "model/keyspace/type.h"
 
 /* The value of the object is a header with count, free page and seed, an annex, and the root. */
 #define HEADER_BYTES 16u
@@ -49,6 +50,11 @@ void tree_copy_annex(struct tree *t, struct bytes annex)
     blob_unref(t->annex_copy);
     t->annex_copy = copy;
     tree_set_annex(t, blob_bytes(t->annex_copy));
+}
+
+bool tree_lacks_size(const struct object *object)
+{
+    return object_has_pages(object) && object->item_bytes == 0 && type_is_tree(object->type);
 }
 
 void tree_open(struct tree *t, struct view *view, struct bytes key, const struct object *object)

@@ -85,11 +85,7 @@ static inline bool tree_is_good(const struct tree *t)
     return tree_status(t) == STATUS_OK;
 }
 /* Returns true for a large collection of an earlier level whose row has no size yet. */
-static inline bool tree_lacks_size(const struct object *object)
-{
-    return object_has_pages(object) && object->type != OBJECT_TYPE_STRING &&
-           object->item_bytes == 0;
-}
+bool tree_lacks_size(const struct object *object);
 /* Returns the nearest size that object.item_bytes can hold and does not take for unknown. */
 static inline uint64_t tree_storable_bytes(uint64_t bytes)
 {

@@ -5,6 +5,10 @@ TEST(every_collection_has_a_whole_row)
 {
     for (enum object_type type = OBJECT_TYPE_LIST; type < OBJECT_TYPE_END; type++) {
         const struct type_ops *ops = type_ops(type);
+        if (!type_is_tree(type)) {
+            CHECK(ops->name != NULL && ops->count == NULL && ops->verify == NULL);
+            continue;
+        }
         CHECK(ops->name != NULL && ops->small_encoding != NULL && ops->large_encoding != NULL);
         CHECK((ops->count != NULL && ops->decode != NULL) == (type != OBJECT_TYPE_STREAM));
         CHECK((ops->remove == NULL) == (ops->load == NULL));
