@@ -104,6 +104,7 @@ sim_lib = static_library(
         'clients/locks/ask.c',
         'clients/locks/locks.c',
         'clients/locks/reply.c',
+        'clients/module_types.c',
         'clients/object_ask.c',
         'clients/objects.c',
         'clients/script_text.c',

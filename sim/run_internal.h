@@ -14,6 +14,7 @@
 #include "sim/clients/fields.h"
 #include "sim/clients/large.h"
 #include "sim/clients/largest_value.h"
+#include "sim/clients/module_types.h"
 #include "sim/clients/objects.h"
 #include "sim/clients/own_writes.h"
 #include "sim/clients/scanners.h"
@@ -57,6 +58,8 @@ struct run {
     struct commit_clients commit_clients;
     struct own_writes own_writes;
     struct bitmaps bitmaps;
+    struct module_client documents;
+    struct module_client filters;
     struct stale_clients stale;
     struct cache cache;
     struct feed_clients feed;

@@ -85,17 +85,9 @@ static void on_zk_applied(void *owner,
     }
 }
 
-static void run_init(struct run *r)
+static void nodes_init(struct run *r)
 {
     const struct plan *plan = &r->plan;
-    world_trace(&r->world,
-                "plan %s nodes=%u groups=%" PRIu32 " clients=%u",
-                plan_name(plan->kind),
-                plan->nodes,
-                plan->env.groups,
-                plan->workload.clients);
-    sim_network_init(&r->network, &r->world, &plan->network);
-    layout_apply(plan, &r->network);
     for (unsigned i = 0; i < plan->nodes; i++) {
         struct sim_env_options options = plan->env;
         options.skew_ppm = plan->skew_ppm[i];
@@ -107,6 +99,20 @@ static void run_init(struct run *r)
             sim_env_vacate(&r->nodes[i], SIM_CRASH_KILL);
         }
     }
+}
+
+static void run_init(struct run *r)
+{
+    const struct plan *plan = &r->plan;
+    world_trace(&r->world,
+                "plan %s nodes=%u groups=%" PRIu32 " clients=%u",
+                plan_name(plan->kind),
+                plan->nodes,
+                plan->env.groups,
+                plan->workload.clients);
+    sim_network_init(&r->network, &r->world, &plan->network);
+    layout_apply(plan, &r->network);
+    nodes_init(r);
     workload_init(&r->workload, &r->network, &plan->workload);
     r->workload.key_ended = on_key_ended;
     r->workload.owner = r;
@@ -136,6 +142,8 @@ static void run_init(struct run *r)
     commit_clients_init(&r->commit_clients, &r->workload, plan_has(plan, WITH(COMMIT_ORDER)));
     own_writes_init(&r->own_writes, &r->workload, plan_has(plan, WITH(TRACKING)));
     bitmaps_init(&r->bitmaps, &r->workload, plan_has(plan, WITH(BITMAPS)));
+    documents_init(&r->documents, &r->workload, plan_has(plan, WITH(DOCUMENTS)));
+    filters_init(&r->filters, &r->workload, plan_has(plan, WITH(FILTERS)));
     cache_init(&r->cache, &r->workload, &plan->cache);
     feed_clients_init(&r->feed, &r->workload, &plan->feed);
     znodes_init(&r->znodes, &r->workload, &r->faults, &plan->znodes);

@@ -236,6 +236,16 @@ void row_bitmaps(struct plan *plan, struct prng *p)
     add_groups(plan, prng_chance(p, 500) && !plan_has(plan, WITH(SPLITS)) ? 2 : 1);
 }
 
+void row_documents(struct plan *plan, struct prng *p)
+{
+    row_bitmaps(plan, p);
+}
+
+void row_filters(struct plan *plan, struct prng *p)
+{
+    row_bitmaps(plan, p);
+}
+
 void row_tracking(struct plan *plan, struct prng *p)
 {
     add_groups(plan, prng_chance(p, 500) && !plan_has(plan, WITH(SPLITS)) ? 2 : 1);
