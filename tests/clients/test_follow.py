@@ -215,6 +215,21 @@ def test_the_writes_of_redis_7() -> None:
     check_all_writes("", 16)
 
 
+def test_the_writes_of_json_and_bloom_filters() -> None:
+    """This source has no modules, but DEBUG REPLICATE makes it send what one with them would."""
+    source, cluster = redis().start(), empty_cluster(1, 16)
+    follow(cluster, source).says(CURRENT)
+    call(source, "MSET", "a", 0, "b", 0, "seen", 0)  # The switch compares the numbers of keys.
+    writes = """DEL a b seen; JSON.MSET a $ [1] b $ {}; JSON.ARRAPPEND a $ 2 3; JSON.NUMINCRBY a $[0] 4;
+        JSON.ARRPOP a $ 1; JSON.SET b $.n 1; BF.RESERVE seen 0.01 2; BF.MADD seen x y z"""
+    for line in writes.split(";"):
+        call(source, "DEBUG", "REPLICATE", *line.split())
+    follow(cluster, source, "--switch").ends("switched")
+    node = cluster.nodes[0]
+    check_eq(call(node, "JSON.MGET", "a", "b", "."), [b"[5,3]", b'{"n":1}'], "the documents")
+    check_eq(call(node, "BF.MEXISTS", "seen", *"xyzw"), [1, 1, 1, 0], "the filter")
+
+
 def check_outlives(cluster: Cluster, restarts: bool) -> None:
     source = redis().start()
     call(source, "FUNCTION", "LOAD", library("old"))
