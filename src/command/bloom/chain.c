@@ -300,6 +300,7 @@ static uint8_t byte_at(struct bloom *b, size_t at, const struct bytes *items, si
 {
     uint8_t byte = 0;
     if (pages_spend(&b->stored.pages, WORK_ITEM) && !string_peek(&b->stored, at, &byte)) {
+        pages_keep(&b->stored.pages);
         fetch_ahead(b, items, count);
         string_read(&b->stored, at, 1, &byte);
     }

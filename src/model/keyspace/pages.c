@@ -11,6 +11,12 @@
 /* A leaf has about this size after a split. A prefetch beyond a smaller page does no harm. */
 #define WARMED_BYTES (LIMIT_PAGE_BYTES / 2)
 
+/* A page is kept at the index of its number modulo PAGES_AHEAD_MAX, as it is stored. */
+struct kept_page {
+    uint32_t number;
+    struct blob *page;
+};
+
 static struct bytes key_of(uint32_t number, uint8_t out_key[NUMBER_BYTES])
 {
     put_u32_be(out_key, number);
@@ -75,6 +81,13 @@ void pages_close(struct pages *p)
         mem_free(p->more);
         p->more = NULL;
     }
+    if (p->kept != NULL) {
+        for (uint32_t i = 0; i < PAGES_AHEAD_MAX; i++) {
+            blob_unref(p->kept[i].page);
+        }
+        mem_free(p->kept);
+        p->kept = NULL;
+    }
 }
 
 void pages_abandon(struct pages *p)
@@ -102,6 +115,13 @@ void pages_damaged(struct pages *p)
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
+void pages_keep(struct pages *p)
+{
+    if (p->kept == NULL) {
+        p->kept = mem_alloc_zero(PAGES_AHEAD_MAX * sizeof *p->kept);
+    }
+}
+
 struct blob *pages_peek(struct pages *p, uint32_t number)
 {
     if (number >= p->extent.count) {
@@ -113,6 +133,10 @@ struct blob *pages_peek(struct pages *p, uint32_t number)
     struct blob *page = find_changed(p, number);
     if (page != NULL) {
         return blob_ref(page);
+    }
+    struct kept_page *kept = p->kept != NULL ? &p->kept[number % PAGES_AHEAD_MAX] : NULL;
+    if (kept != NULL && kept->page != NULL && kept->number == number) {
+        return blob_ref(kept->page);
     }
     struct page_name name = extent_page(&p->extent, number);
     enum status status = p->view->ops->get_page(p->view, &name, &page);
@@ -128,6 +152,10 @@ struct blob *pages_peek(struct pages *p, uint32_t number)
         __builtin_prefetch((const void *)((uintptr_t)page + at));
     }
     page = blob_ref(page); /* The view lends the page only until the command pauses. */
+    if (kept != NULL) {
+        blob_unref(kept->page);
+        *kept = (struct kept_page){number, blob_ref(page)};
+    }
     if (!pages_spend(p, WORK_PAGE)) {
         blob_unref(page);
         return NULL;

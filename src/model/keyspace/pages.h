@@ -26,7 +26,8 @@ struct pages {
     uint32_t few_count; /* The first pages that were changed are in these arrays. */
     uint32_t few_numbers[PAGES_FEW];
     struct blob *few[PAGES_FEW];
-    struct omap *more; /* page number → page, for all further ones; may be NULL */
+    struct omap *more;      /* page number → page, for all further ones; may be NULL */
+    struct kept_page *kept; /* is NULL without pages_keep */
     uint64_t charged_bytes;
     uint64_t budgeted_bytes; /* its part of budget.page_bytes */
 };
@@ -63,6 +64,11 @@ void pages_damaged(struct pages *p);
  * pages_get that has to wait, so peeking at further pages is the way to read ahead.
  */
 struct blob *pages_peek(struct pages *p, uint32_t number);
+/*
+ * From now on the handle keeps up to PAGES_AHEAD_MAX pages that it has read. Otherwise a command
+ * that jumps between pages may wait for the same ones again and again, if the cache is crowded.
+ */
+void pages_keep(struct pages *p);
 /* Returns a new reference to the page, or NULL after a failure. */
 struct blob *pages_get(struct pages *p, uint32_t number);
 /* Works like pages_get for a caller that goes on page by page, up or down, to `last`. */
