@@ -85,6 +85,11 @@ static void fire_ask(void *owner, void *item, uint64_t tag)
     ask(owner);
 }
 
+static void crowd(struct sim_env *e)
+{
+    sim_env_crowd(e, 3 * e->options.disk_reserve + ROOM_BYTES);
+}
+
 static void take_filling(struct disk_filler *g, bool is_ok)
 {
     if (!is_ok && g->keys == 0) {
@@ -94,6 +99,10 @@ static void take_filling(struct disk_filler *g, bool is_ok)
     g->keys += is_ok ? 1 : 0;
     uint64_t bytes = (uint64_t)g->keys * VALUE_BYTES;
     g->bytes_most = MAX(g->bytes_most, bytes);
+    /* A node that is short of space compacts its store, which may make much room. */
+    for (unsigned i = 0; g->keys == KEYS_MAX / 2 && i < g->network->machine_count; i++) {
+        crowd(g->network->machines[i]);
+    }
     bool is_enough = g->keys > (g->may_fit ? KEYS_ENOUGH : KEYS_MAX);
     if (is_enough && !g->may_fit) {
         world_fail(g->world, "full disks take all that comes");
@@ -210,8 +219,7 @@ void disk_filler_start(struct disk_filler *g, unsigned node, unsigned disks, boo
     unsigned count = g->network->machine_count;
     ensure(g->state == DISK_FILLER_IDLE);
     for (unsigned i = 0; i < disks; i++) {
-        struct sim_env *e = g->network->machines[(node + i) % count];
-        sim_env_crowd(e, 3 * e->options.disk_reserve + ROOM_BYTES);
+        crowd(g->network->machines[(node + i) % count]);
     }
     g->state = DISK_FILLER_FILLING;
     g->keys = 0;
