@@ -187,6 +187,9 @@ bool bloom_open(struct bloom *b, struct command_call *call)
     *b = (struct bloom){.call = call, .reply_start = call->reply->size};
     string_open(&b->stored, call->view, key, is_there ? &object : NULL);
     b->stored.object.type = OBJECT_TYPE_BLOOM;
+    if (is_there && object_has_pages(&object)) {
+        pages_keep(&b->stored.pages);
+    }
     if (s == STATUS_NOT_CACHED) {
         pages_fail(&b->stored.pages, s);
     } else if (s == STATUS_OK && !is_there) {
@@ -299,12 +302,17 @@ static void fetch_ahead(struct bloom *b, const struct bytes *items, size_t count
 static uint8_t byte_at(struct bloom *b, size_t at, const struct bytes *items, size_t count)
 {
     uint8_t byte = 0;
-    if (pages_spend(&b->stored.pages, WORK_ITEM) && !string_peek(&b->stored, at, &byte)) {
-        pages_keep(&b->stored.pages);
+    if (string_is_ok(&b->stored) && !string_peek(&b->stored, at, &byte)) {
         fetch_ahead(b, items, count);
         string_read(&b->stored, at, 1, &byte);
     }
     return byte;
+}
+
+static void count_probes(struct bloom *b, uint64_t probes)
+{
+    b->probes += probes;
+    (void)pages_spend(&b->stored.pages, probes * WORK_ITEM);
 }
 
 static bool has_hashes(struct bloom *b, struct hashes h, const struct bytes *items, size_t count)
@@ -312,13 +320,13 @@ static bool has_hashes(struct bloom *b, struct hashes h, const struct bytes *ite
     bool has = false;
     for (size_t n = b->header.count; !has && n-- > 0;) {
         const struct bloom_part *p = &b->header.parts[n];
-        has = true;
-        for (uint64_t probe = 0; has && probe < p->probes; probe++) {
+        uint64_t probe = 0;
+        for (has = true; has && probe < p->probes; probe++) {
             uint8_t bit = 0;
             size_t at = place_of(p, h, probe, &bit);
             has = (byte_at(b, at, items, count) & bit) != 0;
-            b->probes++;
         }
+        count_probes(b, probe);
     }
     if (b->probes > LIMIT_BLOOM_PROBES) {
         b->error = "ERR the command would test too many bits; send fewer items at once";
@@ -374,7 +382,7 @@ const char *bloom_add(struct bloom *b, const struct bytes *items, size_t count, 
             string_change(&b->stored, at, bytes_of(&byte, 1));
         }
     }
-    b->probes += p->probes;
+    count_probes(b, p->probes);
     p->items++;
     header->items = MIN(header->items + 1, COUNT_MAX);
     return NULL;
