@@ -86,8 +86,9 @@ def test_types_of_redis_8_can_be_skipped() -> None:
         done(client, ("ARSET", "a", 5, "short", 12, 1.5, "long" * 20), ("ARINSERT", "a", "x"))
         done(client, ("VADD", "v", "VALUES", 2, 1, 2, "e"), ("SETRANGE", "s", 64 << 20, "x"))
         done(client, ("SET", "k", 1))
-    Import(cluster, saved(source), "--skip").ends("an array", "(vectorset)", "more than 64 MiB")
-    check_eq(call(cluster.nodes[0], "KEYS", "*"), [b"k"], "keys")
+    Import(cluster, saved(source), "--skip").ends("an array", "(vectorset)", "left out: 2")
+    check_eq(sorted(call(cluster.nodes[0], "KEYS", "*")), [b"k", b"s"], "keys")
+    check_eq(call(cluster.nodes[0], "GETRANGE", "s", -2, -1), b"\0x", "a string above 64 MiB")
 
 
 def await_input(cluster: Cluster, running: Import, size: int) -> None:

@@ -53,9 +53,9 @@ class Listener(Client):
         self.what = f"a RESP{resp} subscriber of node {node.number}"
         self.push_kind = b">" if resp == 3 else b"*"
         if resp == 3:
-            self.send(self.encode("HELLO", 3))
-            for _ in range(2 * int(self._line().removeprefix(b"%"))):
-                self.read()
+            self.send(self.encode("HELLO", 3) + self.encode("PING"))
+            while self._line() != b"+PONG":
+                pass
 
     def push(self) -> list:
         line = self._line()

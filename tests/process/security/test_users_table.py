@@ -32,7 +32,7 @@ FAILING = set(
     """acl|load acl|save auth client|caching config|rewrite discard dougong|drain dougong|remove
     exec fence fencemin function|kill function|restore latency|graph object|freq object|idletime
     script|kill dougong|split dougong|pull dougong|load dougong|fill dougong|znodes dougong|copies
-    dougong|recover dougong|verify changes.position changes.read""".split()
+    dougong|recover dougong|verify changes.position changes.read sync""".split()
 )
 REFUSALS = {
     "command": r"NOPERM .*(run the '.*' command|execute the command)|ERR The user .* run this command",
