@@ -22,6 +22,12 @@
 #define NEAR_ENTRIES 64u
 /* While the spool has room, a receiver may fail to gain for this long before writers pay for it. */
 #define GAIN_US (20u * SECOND_US)
+#define SMOOTH_PERIODS 2u
+/*
+ * A receiver with a slow disk acknowledges a whole window at once, and then nothing for seconds. A
+ * shorter mean would swing so far that the throttle lets go between two acknowledgements.
+ */
+#define TAKEN_PERIODS 16u
 
 static bool has_backlog(const struct sending *x)
 {
@@ -95,9 +101,9 @@ static void measure(struct sending *x, uint64_t now_us)
         return;
     }
     x->measured_us = now_us;
-    meter_update(&x->written, x->written_bytes, elapsed_us);
-    meter_update(&x->taken, x->backlog.taken_bytes, elapsed_us);
-    meter_update(&x->copied, x->copied_rows, elapsed_us);
+    meter_update(&x->written, x->written_bytes, elapsed_us, SMOOTH_PERIODS);
+    meter_update(&x->taken, x->backlog.taken_bytes, elapsed_us, TAKEN_PERIODS);
+    meter_update(&x->copied, x->copied_rows, elapsed_us, SMOOTH_PERIODS);
     uint64_t lag_bytes = x->backlog.added_bytes - x->backlog.taken_bytes;
     if (x->state != SENDING_STAGED) {
         x->growth_rate = lag_bytes / ((now_us - x->began_us) / SECOND_US);

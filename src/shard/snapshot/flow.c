@@ -20,10 +20,11 @@ void throttle_update(struct throttle *t, uint64_t written, uint64_t affordable)
     }
 }
 
-void meter_update(struct meter *m, uint64_t total, uint64_t elapsed_us)
+void meter_update(struct meter *m, uint64_t total, uint64_t elapsed_us, unsigned periods_max)
 {
-    ensure(total >= m->total && elapsed_us > 0);
+    ensure(total >= m->total && elapsed_us > 0 && periods_max > 0);
     uint64_t rate = (total - m->total) * SECOND_US / elapsed_us;
-    m->rate = m->rate == 0 ? rate : (m->rate + rate) / 2;
+    m->periods = m->rate == 0 ? 1 : MIN(m->periods + 1, periods_max);
+    m->rate = (m->rate * (m->periods - 1) + rate) / m->periods;
     m->total = total;
 }

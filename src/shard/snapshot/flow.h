@@ -43,9 +43,12 @@ void throttle_update(struct throttle *t, uint64_t written, uint64_t affordable);
 /* A meter turns a growing total into a smoothed rate. */
 struct meter {
     uint64_t rate;
+    /* private */
     uint64_t total;
+    unsigned periods;
 };
 
-void meter_update(struct meter *m, uint64_t total, uint64_t elapsed_us);
+/* Ends a period. The rate is a moving mean over about the last periods_max of them. */
+void meter_update(struct meter *m, uint64_t total, uint64_t elapsed_us, unsigned periods_max);
 
 #endif

@@ -23,3 +23,14 @@ TEST(the_throttle_has_a_delay_and_a_floor)
     throttle_update(&t, 8000, THROTTLE_NONE);
     CHECK_EQ(t.rate, 0u);
 }
+
+TEST(a_long_mean_stays_steady_while_a_total_grows_in_steps)
+{
+    struct meter m = {0};
+    uint64_t total = 0;
+    for (unsigned second = 1; second <= 100; second++) {
+        total += second % 5 == 0 ? 75000 : 0;
+        meter_update(&m, total, SECOND_US, 16);
+        CHECK(second < 20 || (m.rate > 12000 && m.rate < 20000));
+    }
+}
