@@ -23,15 +23,16 @@ bool bytes_equal_text(struct bytes a, const char *text)
     return bytes_equal(a, bytes_of_text(text));
 }
 
+static uint8_t lower_case(uint8_t c)
+{
+    return c >= 'A' && c <= 'Z' ? (uint8_t)(c + ('a' - 'A')) : c;
+}
+
 bool bytes_equal_nocase(struct bytes a, const char *text)
 {
     size_t i = 0;
     for (; i < a.size && text[i] != '\0'; i++) {
-        uint8_t c = a.data[i];
-        if (c >= 'A' && c <= 'Z') {
-            c = (uint8_t)(c + ('a' - 'A'));
-        }
-        if (c != (uint8_t)text[i]) {
+        if (lower_case(a.data[i]) != lower_case((uint8_t)text[i])) {
             return false;
         }
     }

@@ -45,7 +45,7 @@ static inline struct bytes bytes_copy(void *to, struct bytes from)
 bool bytes_equal(struct bytes a, struct bytes b);
 bool bytes_has_prefix(struct bytes a, struct bytes prefix);
 bool bytes_equal_text(struct bytes a, const char *text);
-/* Compares while ignoring ASCII case. text must be lower case. */
+/* Compares while ignoring ASCII case. */
 bool bytes_equal_nocase(struct bytes a, const char *text);
 /* Like memcmp; a prefix sorts first. */
 int bytes_compare(struct bytes a, struct bytes b);

@@ -186,7 +186,7 @@ bool bloom_open(struct bloom *b, struct command_call *call)
     bool is_there = s == STATUS_OK && object.type == OBJECT_TYPE_BLOOM;
     *b = (struct bloom){.call = call, .reply_start = call->reply->size};
     string_open(&b->stored, call->view, key, is_there ? &object : NULL);
-    b->stored.object.type = OBJECT_TYPE_BLOOM;
+    string_set_type(&b->stored, OBJECT_TYPE_BLOOM);
     if (is_there && object_has_pages(&object)) {
         pages_keep(&b->stored.pages);
     }

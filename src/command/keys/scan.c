@@ -273,7 +273,7 @@ struct scan {
 
 static bool is_wanted(const struct scan_options *o, struct bytes key, const struct object *object)
 {
-    return (!o->has_type || type_has_name(object->type, o->type)) &&
+    return (!o->has_type || bytes_equal_nocase(o->type, type_ops(object->type)->name)) &&
            (!o->has_pattern || glob_matches(o->pattern, key));
 }
 

@@ -117,7 +117,7 @@ static void remove_key(struct database *d, unsigned band)
 
 uint64_t bands_bytes_of(struct bytes key, const struct object *object)
 {
-    uint64_t page_bytes = !type_is_tree(object->type) ? STRING_PAGE_BYTES : LIMIT_PAGE_BYTES;
+    uint64_t page_bytes = type_page_bytes(object->type);
     bool is_sized = object_has_pages(object) && object->item_bytes > 0;
     uint64_t index_bytes = object_due_ms(object) != 0 ? ROW_KEY_EXPIRY_PREFIX_BYTES + key.size : 0;
     return ROW_KEY_PREFIX_BYTES + key.size + object_size(object) + index_bytes +

@@ -4,6 +4,7 @@
 #include "model/keyspace/bands.h"
 #include "model/keyspace/string/string.h"
 #include "model/keyspace/tree/tree.h"
+#include "model/keyspace/type.h"
 
 /* Gives `to` the object's pages without reading them, if that is possible. */
 static bool hand_over(struct pages *to, const struct copy_route *route, const struct object *object)
@@ -11,7 +12,7 @@ static bool hand_over(struct pages *to, const struct copy_route *route, const st
     if (!object_has_pages(object) || route->stays || route->from_database != route->to_database) {
         return false;
     }
-    uint64_t page_bytes = (uint64_t)object->extent.count * LIMIT_PAGE_BYTES;
+    uint64_t page_bytes = (uint64_t)object->extent.count * to->charge_min;
     struct extent_transfer transfer = {
         .extent = object->extent,
         .bytes = MAX(object->item_bytes, page_bytes),
@@ -27,7 +28,7 @@ static bool hand_over(struct pages *to, const struct copy_route *route, const st
 static void copy_pages(struct pages *to, struct bytes from_key, const struct extent *extent)
 {
     struct pages from;
-    if (extent->count > LIMIT_CHANGED_PAGES_BYTES / LIMIT_PAGE_BYTES) {
+    if (extent->count > LIMIT_CHANGED_PAGES_BYTES / to->charge_min) {
         to->status = STATUS_TOO_LARGE;
     }
     pages_open(&from, to->view, from_key, extent);
@@ -48,6 +49,7 @@ enum status copy_object(struct view *view,
     struct pages to;
     struct object sized = *object;
     pages_open(&to, view, route->to_key, &object->extent);
+    to.charge_min = type_page_charge_min(object->type);
     if (tree_lacks_size(object) && view_has_leaf_sizes(view)) {
         sized.item_bytes = bands_sample(&to); /* The pass may be beyond the new key (EVICT-3). */
     }

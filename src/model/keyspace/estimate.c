@@ -120,7 +120,7 @@ uint64_t estimate_total(const struct estimate *e,
         }
         bytes += ROOT_BYTES + (type == OBJECT_TYPE_STREAM ? ANNEX_BYTES : 0);
     } else if (bytes > STRING_FLAT_BYTES) {
-        o.extent.count = (uint32_t)((bytes + STRING_PAGE_BYTES - 1) / STRING_PAGE_BYTES);
+        o.extent.count = (uint32_t)((bytes + type_page_bytes(type) - 1) / type_page_bytes(type));
         bytes = sizeof(uint32_t);
     }
     return bands_bytes_of(key, &o) + bytes;

@@ -6,8 +6,6 @@
 #include "model/keyspace/budget.h"
 
 #define NUMBER_BYTES 4u
-/* This is the work of copying a page of a string in order to change it. */
-#define WORK_COPIED_PAGE (8u * KIB)
 /* A leaf has about this size after a split. A prefetch beyond a smaller page does no harm. */
 #define WARMED_BYTES (LIMIT_PAGE_BYTES / 2)
 
@@ -64,7 +62,8 @@ static void put_changed(struct pages *p, uint32_t number, struct blob *page)
 
 void pages_open(struct pages *p, struct view *view, struct bytes key, const struct extent *extent)
 {
-    *p = (struct pages){.view = view, .key = key, .extent = *extent};
+    *p =
+        (struct pages){.view = view, .key = key, .extent = *extent, .charge_min = LIMIT_PAGE_BYTES};
 }
 
 void pages_close(struct pages *p)
@@ -227,8 +226,8 @@ void pages_set(struct pages *p, uint32_t number, struct blob *page)
         p->view->execution->budget.page_bytes += change;
         pages_afford(p, p->view->execution->budget.page_bytes);
     }
-    p->charged_bytes -= view_page_charge(old);
-    p->charged_bytes += view_page_charge(page);
+    p->charged_bytes -= view_page_charge(old, p->charge_min);
+    p->charged_bytes += view_page_charge(page, p->charge_min);
     put_changed(p, number, page);
     if (p->view->execution != NULL) {
         p->view->execution->changed_bytes = p->charged_bytes;
@@ -252,7 +251,7 @@ void pages_overwrite(struct pages *p,
     size_t end = offset + piece.size;
     if (old != NULL && old->size >= end && pages_is_own(p, number, old)) {
         memcpy(old->data + offset, piece.data, piece.size);
-    } else if (old != NULL && pages_spend(p, WORK_COPIED_PAGE)) {
+    } else if (old != NULL && pages_spend(p, MAX(old->size, end))) {
         size_t old_size = old->size;
         struct blob *page = blob_create(MAX(old_size, end));
         memcpy(page->data, blob_bytes(old).data, old_size);

@@ -1,9 +1,8 @@
 #include "model/keyspace/type.h"
 
-#include <strings.h>
-
 #include "model/keyspace/set.h"
 #include "model/keyspace/stream/stream.h"
+#include "model/keyspace/string/string.h"
 #include "model/keyspace/verify.h"
 #include "model/keyspace/zset.h"
 
@@ -40,7 +39,9 @@ static bool list_verify(struct verifier *v, const struct item *item)
 }
 
 const struct type_ops type_table[OBJECT_TYPE_END] = {
-    [OBJECT_TYPE_STRING] = {.name = "string", .layout = LAYOUT_BYTES},
+    [OBJECT_TYPE_STRING] = {.name = "string",
+                            .layout = LAYOUT_BYTES,
+                            .page_bytes = STRING_PAGE_BYTES},
     [OBJECT_TYPE_LIST] =
         {
             .name = "list",
@@ -101,12 +102,11 @@ const struct type_ops type_table[OBJECT_TYPE_END] = {
             .needs_chore = stream_needs_chore,
             .sweep = stream_sweep,
         },
-    [OBJECT_TYPE_JSON] = {.name = "ReJSON-RL", .layout = LAYOUT_BYTES},
-    [OBJECT_TYPE_BLOOM] = {.name = "MBbloom--", .layout = LAYOUT_BYTES},
+    [OBJECT_TYPE_JSON] = {.name = "ReJSON-RL",
+                          .layout = LAYOUT_BYTES,
+                          .page_bytes = STRING_PAGE_BYTES},
+    /* Each bit of an item is in another page, which is rewritten, so pages are small. */
+    [OBJECT_TYPE_BLOOM] = {.name = "MBbloom--",
+                           .layout = LAYOUT_BYTES,
+                           .page_bytes = SPARSE_PAGE_BYTES_MIN},
 };
-
-bool type_has_name(enum object_type type, struct bytes name)
-{
-    const char *own = type_ops(type)->name;
-    return name.size == strlen(own) && strncasecmp(own, (const char *)name.data, name.size) == 0;
-}

@@ -40,6 +40,7 @@ struct type_ops {
     bool (*needs_chore)(const struct object *object);
     void (*sweep)(struct tree *t); /* does one round */
     enum type_layout layout;
+    uint32_t page_bytes; /* is a power of two with LAYOUT_BYTES, and else 0 */
     bool has_values;
     bool has_scores;  /* never together with values */
     bool is_sortable; /* SORT accepts it. */
@@ -60,7 +61,16 @@ static inline bool type_is_tree(enum object_type type)
     return type_ops(type)->layout == LAYOUT_TREE;
 }
 
-/* Compares with the name of the type, ignoring case. */
-bool type_has_name(enum object_type type, struct bytes name);
+/* Returns how much a page of this type is taken to hold where it is not read. */
+static inline uint32_t type_page_bytes(enum object_type type)
+{
+    return type_is_tree(type) ? LIMIT_PAGE_BYTES : type_ops(type)->page_bytes;
+}
+
+/* Returns the least that a changed page counts towards LIMIT_CHANGED_PAGES_BYTES. */
+static inline uint32_t type_page_charge_min(enum object_type type)
+{
+    return MIN(type_page_bytes(type), LIMIT_PAGE_BYTES);
+}
 
 #endif

@@ -93,13 +93,11 @@ static bool is_page_of_string(const struct object *object, uint32_t number, stru
 {
     size_t size = string_size_of(object);
     struct sparse sparse;
-    if (page.size > STRING_PAGE_BYTES) {
-        return false;
+    uint32_t page_bytes = type_ops(object->type)->page_bytes;
+    if (size <= (size_t)STRING_DENSE_PAGES * page_bytes) {
+        return page.size <= page_bytes && (uint64_t)number * page_bytes + page.size <= size;
     }
-    if (size <= LIMIT_VALUE_BYTES) {
-        return (uint64_t)number * STRING_PAGE_BYTES + page.size <= size;
-    }
-    return sparse_decode(object, &sparse) &&
+    return sparse_decode(object, page_bytes, &sparse) &&
            sparse_verify_page(&sparse, object->extent.count, number, page);
 }
 

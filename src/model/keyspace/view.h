@@ -283,12 +283,9 @@ static inline bool view_has_leaf_sizes(const struct view *v)
 }
 
 /* Returns what a changed page, which may be NULL, counts towards the limits. */
-static inline uint64_t view_page_charge(const struct blob *page)
+static inline uint64_t view_page_charge(const struct blob *page, uint32_t least)
 {
-    if (page == NULL) {
-        return 0;
-    }
-    return MAX(page->size, LIMIT_PAGE_BYTES);
+    return page != NULL ? MAX(page->size, least) : 0;
 }
 
 /*

@@ -248,7 +248,8 @@ static void write_set_put_page(struct view *view, const struct page_name *name, 
     struct bytes key = page_key(v, name);
     struct omap_item item;
     const struct blob *old = omap_get(&v->pages, key, &item) ? item.value : NULL;
-    v->written_bytes += view_page_charge(page) - view_page_charge(old);
+    v->written_bytes +=
+        view_page_charge(page, LIMIT_PAGE_BYTES) - view_page_charge(old, LIMIT_PAGE_BYTES);
     v->held_bytes += budget_page_charge(page) - budget_page_charge(old);
     omap_put(&v->pages, key, page);
 }

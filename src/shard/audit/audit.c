@@ -314,7 +314,7 @@ static bool check_bytes(struct audit *a, const struct omap_item *row)
                object_of_row(value, &o) == STATUS_OK) {
         bytes = ROW_KEY_PREFIX_BYTES + key.size + value->size + o.item_bytes;
         if (!type_is_tree(o.type)) {
-            bytes += (uint64_t)o.extent.count * STRING_PAGE_BYTES;
+            bytes += (uint64_t)o.extent.count * type_page_bytes(o.type);
         } else if (object_has_pages(&o)) {
             bytes += o.item_bytes == 0 ? (uint64_t)o.extent.count * LIMIT_PAGE_BYTES : 0;
             is_sound = check_leaves(a, &space, &o);

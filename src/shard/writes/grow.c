@@ -7,6 +7,7 @@
 #include "base/level.h"
 #include "model/keyspace/budget.h"
 #include "model/keyspace/string/string.h"
+#include "model/keyspace/type.h"
 #include "shard/txn/internal.h"
 
 /* A row that is not cached is charged so that this many of them fill an entry's budget. */
@@ -25,7 +26,8 @@ static uint64_t row_bytes(struct shard *s, const struct command *command, struct
         return 0;
     }
     uint64_t pages = (command->flags & COMMAND_COPIES) != 0 ? object.extent.count : 0;
-    return row->size + pages * STRING_PAGE_BYTES;
+    return row->size +
+           pages * (type_is_tree(object.type) ? STRING_PAGE_BYTES : type_page_bytes(object.type));
 }
 
 /* With pages, a change far out in a string writes only empty ones up to there. */

@@ -257,19 +257,29 @@ def test_values_of_each_size_move_by_backup_export_and_import():
     with source.client(60) as client:
         for size in 10, 100_000, 500_000:
             client.call("JSON.SET", f"document{size}", "$", list(range(size)))
-        for capacity in 10, 100_000, 3_000_000, 60_000_000:
+        for capacity in 10, 100_000, 3_000_000, 20_000_000, 60_000_000:
             client.call("BF.INSERT", f"filter{capacity}", "CAPACITY", capacity, "ITEMS", *range(99))
         client.pipeline([("EXPIREAT", k, 4_000_000_000) for k in ("document500000", "filter10")])
         check_error(client.call("DUMP", "filter60000000"), "ERR the payload would be larger")
     wanted = contents(source)
     verb("backup", folder / "backup", "--connect", f"127.0.0.1:{source.port}")
-    verb("export", folder / "backup", folder / "dump.rdb", says="types of modules (7)")
+    verb("export", folder / "backup", folder / "dump.rdb", says="types of modules (8)")
     source.stop()
     for words in ("restore", folder / "backup"), ("import", folder / "dump.rdb"):
         target = Cluster(1, 4).start()
         verb(*words, "--flush", "--connect", f"127.0.0.1:{target.nodes[0].port}")
         check(contents(target.nodes[0]) == wanted, f"the keys after the {words[0]}")
         target.stop_all()
+
+
+def test_the_largest_filters_take_ten_thousand_items_at_once():
+    node = Server().start()
+    with node.client(60) as client:
+        client.call("BF.RESERVE", "seen", 0.001, 250_000_000)
+        check_eq(sum(client.call("BF.MADD", "seen", *range(10_000))), 10_000, "new items")
+        check_error(client.call("BF.MADD", "seen", *range(10_000, 30_000)), "ERR")
+        check_eq(client.call("BF.MEXISTS", "seen", 9_999, 10_000), [1, 0], "after the refusal")
+    node.stop()
 
 
 def test_both_count_towards_maxmemory_and_are_evicted():
@@ -315,6 +325,7 @@ if __name__ == "__main__":
             test_events_tracking_rights_and_the_feed,
             test_a_growing_filter_has_the_bits_of_redis,
             test_values_of_each_size_move_by_backup_export_and_import,
+            test_the_largest_filters_take_ten_thousand_items_at_once,
             test_both_count_towards_maxmemory_and_are_evicted,
             test_large_values_hold_no_loop,
         ],

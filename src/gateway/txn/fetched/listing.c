@@ -277,7 +277,8 @@ struct listing {
 
 static bool has_type(const struct listing *l, const struct object *object)
 {
-    return !l->options.has_type || type_has_name(object->type, l->options.type);
+    return !l->options.has_type ||
+           bytes_equal_nocase(l->options.type, type_ops(object->type)->name);
 }
 
 static bool spend(struct listing *l, uint64_t work)

@@ -16,7 +16,7 @@ static uint32_t entry_at(struct bytes directory, uint32_t index)
 static uint32_t count_directories_at(const struct sparse *s, uint32_t number)
 {
     uint32_t count = 0;
-    for (uint32_t i = 0; i < SPARSE_DIRECTORIES; i++) {
+    for (uint32_t i = 0; i < s->directory_count; i++) {
         count += s->directories[i] == number;
     }
     return count;
@@ -24,43 +24,54 @@ static uint32_t count_directories_at(const struct sparse *s, uint32_t number)
 
 /* ---- the stored form ------------------------------------------------------------------------- */
 
-bool sparse_decode(const struct object *object, struct sparse *out_sparse)
+static uint32_t directories_for(uint32_t page_bytes)
+{
+    return LIMIT_BITMAP_BYTES / SPARSE_DIRECTORY_ENTRIES / page_bytes;
+}
+
+size_t sparse_value_bytes(uint32_t page_bytes)
+{
+    return DIRECTORIES_AT + (size_t)directories_for(page_bytes) * ENTRY_BYTES;
+}
+
+bool sparse_decode(const struct object *object, uint32_t page_bytes, struct sparse *out_sparse)
 {
     struct bytes value = object->value;
-    if (value.size != SPARSE_VALUE_BYTES) {
+    if (value.size != sparse_value_bytes(page_bytes)) {
         return false;
     }
-    uint32_t size = get_u32_le(value.data);
     uint32_t dense = get_u32_le(value.data + ENTRY_BYTES);
-    bool is_sound =
-        size > LIMIT_VALUE_BYTES && size <= LIMIT_BITMAP_BYTES && dense < object->extent.count;
+    bool is_sound = get_u32_le(value.data) <= LIMIT_BITMAP_BYTES && dense < object->extent.count;
     out_sparse->dense_count = dense;
-    for (uint32_t i = 0; i < SPARSE_DIRECTORIES; i++) {
-        out_sparse->directories[i] = entry_at(bytes_from(value, DIRECTORIES_AT), i);
-    }
-    for (uint32_t i = 0; i < SPARSE_DIRECTORIES && is_sound; i++) {
-        uint32_t at = out_sparse->directories[i];
-        is_sound = at == SPARSE_HOLE || (at >= dense && at < object->extent.count &&
-                                         count_directories_at(out_sparse, at) == 1);
+    out_sparse->directory_count = directories_for(page_bytes);
+    for (uint32_t i = 0; i < out_sparse->directory_count; i++) {
+        uint32_t at = entry_at(bytes_from(value, DIRECTORIES_AT), i);
+        out_sparse->directories[i] = at;
+        is_sound &= at == SPARSE_HOLE || (at >= dense && at < object->extent.count);
     }
     return is_sound;
 }
 
-void sparse_encode(const struct sparse *s, size_t size, uint8_t out_value[SPARSE_VALUE_BYTES])
+struct bytes sparse_encode(const struct sparse *s,
+                           size_t size,
+                           uint8_t room[SPARSE_VALUE_BYTES_MAX])
 {
-    put_u32_le(out_value, (uint32_t)size);
-    put_u32_le(out_value + ENTRY_BYTES, s->dense_count);
-    for (size_t i = 0; i < SPARSE_DIRECTORIES; i++) {
-        put_u32_le(out_value + DIRECTORIES_AT + i * ENTRY_BYTES, s->directories[i] + 1);
+    put_u32_le(room, (uint32_t)size);
+    put_u32_le(room + ENTRY_BYTES, s->dense_count);
+    for (size_t i = 0; i < s->directory_count; i++) {
+        put_u32_le(room + DIRECTORIES_AT + i * ENTRY_BYTES, s->directories[i] + 1);
     }
+    return bytes_of(room, DIRECTORIES_AT + (size_t)s->directory_count * ENTRY_BYTES);
 }
 
 bool sparse_verify_page(const struct sparse *s, uint32_t count, uint32_t number, struct bytes page)
 {
-    if (count_directories_at(s, number) == 0) {
-        return true;
+    uint32_t directories = count_directories_at(s, number);
+    if (directories == 0) {
+        return page.size <= LIMIT_BITMAP_BYTES / SPARSE_DIRECTORY_ENTRIES / s->directory_count;
     }
-    bool is_sound = page.size % ENTRY_BYTES == 0;
+    bool is_sound =
+        directories == 1 && page.size <= SPARSE_DIRECTORY_BYTES && page.size % ENTRY_BYTES == 0;
     for (uint32_t i = 0; i < page.size / ENTRY_BYTES && is_sound; i++) {
         uint32_t at = entry_at(page, i);
         is_sound = at == SPARSE_HOLE ||
@@ -80,10 +91,11 @@ static uint32_t add_empty_page(struct pages *p)
     return number;
 }
 
-void sparse_begin(struct sparse *s, struct pages *p)
+void sparse_begin(struct sparse *s, struct pages *p, uint32_t page_bytes)
 {
     s->dense_count = p->extent.count;
-    for (uint32_t i = 0; i < SPARSE_DIRECTORIES; i++) {
+    s->directory_count = directories_for(page_bytes);
+    for (uint32_t i = 0; i < s->directory_count; i++) {
         s->directories[i] = SPARSE_HOLE;
     }
     s->directories[0] = add_empty_page(p);

@@ -10,26 +10,22 @@ _Static_assert(LIMIT_VALUE_BYTES <= LIMIT_CHANGED_PAGES_BYTES &&
                    STRING_PAGE_BYTES >= LIMIT_PAGE_BYTES,
                "a command may change all pages of a string");
 
-_Static_assert(SPARSE_DIRECTORIES *SPARSE_DIRECTORY_ENTRIES *STRING_PAGE_BYTES ==
-                   LIMIT_BITMAP_BYTES,
-               "the directories cover the longest string");
-
 static const uint8_t zeros[STRING_PAGE_BYTES];
 
-static uint32_t page_of(size_t offset)
+static uint32_t page_of(const struct string *s, size_t offset)
 {
-    return (uint32_t)(offset / STRING_PAGE_BYTES);
+    return (uint32_t)offset / s->page_bytes;
 }
 
-static uint32_t page_count(size_t size)
+static uint32_t page_count(size_t size, uint32_t page_bytes)
 {
-    return page_of(size + STRING_PAGE_BYTES - 1);
+    return (uint32_t)((size + page_bytes - 1) / page_bytes);
 }
 
 /* Returns how many of the bytes from `at` to `end` lie in the page of the first one. */
-static size_t piece_size(size_t at, size_t end)
+static size_t piece_size(const struct string *s, size_t at, size_t end)
 {
-    size_t room = STRING_PAGE_BYTES - at % STRING_PAGE_BYTES;
+    size_t room = s->page_bytes - (at & (s->page_bytes - 1));
     return MIN(end - at, room);
 }
 
@@ -38,8 +34,8 @@ size_t string_size_of(const struct object *object)
     if (!object_has_pages(object)) {
         return object->value.size;
     }
-    bool has_length =
-        object->value.size == LENGTH_BYTES || object->value.size == SPARSE_VALUE_BYTES;
+    bool has_length = object->value.size == LENGTH_BYTES ||
+                      object->value.size == sparse_value_bytes(type_ops(object->type)->page_bytes);
     return has_length ? get_u32_le(object->value.data) : 0;
 }
 
@@ -49,10 +45,20 @@ bool string_has_sound_row(const struct object *object, struct sparse *out_sparse
     if (!object_has_pages(object)) {
         return size <= LIMIT_VALUE_BYTES;
     }
-    if (size > LIMIT_VALUE_BYTES) {
-        return sparse_decode(object, out_sparse);
+    uint32_t page_bytes = type_ops(object->type)->page_bytes;
+    uint32_t count = page_count(size, page_bytes);
+    if (count > STRING_DENSE_PAGES) {
+        return sparse_decode(object, page_bytes, out_sparse);
     }
-    return object->value.size == LENGTH_BYTES && page_count(size) == object->extent.count;
+    return object->value.size == LENGTH_BYTES && count == object->extent.count;
+}
+
+void string_set_type(struct string *s, enum object_type type)
+{
+    ensure(type == s->object.type || s->size == 0);
+    s->object.type = type;
+    s->page_bytes = type_ops(type)->page_bytes;
+    s->pages.charge_min = type_page_charge_min(type);
 }
 
 void string_open(struct string *s, struct view *view, struct bytes key, const struct object *object)
@@ -64,6 +70,7 @@ void string_open(struct string *s, struct view *view, struct bytes key, const st
     s->copy = NULL;
     struct extent extent = s->object.extent;
     pages_open(&s->pages, view, key, &extent);
+    string_set_type(s, s->object.type);
     if (!string_is_flat(s) && !string_has_sound_row(&s->object, &s->sparse)) {
         pages_damaged(&s->pages);
     }
@@ -91,9 +98,9 @@ static uint32_t find_page(struct string *s, uint32_t n, uint32_t last)
 /* Works like pages_get_towards for page n of the string, and checks the page's size. */
 static struct blob *get_page(struct string *s, uint32_t n, uint32_t number, uint32_t last)
 {
-    size_t size_max = piece_size((size_t)n * STRING_PAGE_BYTES, s->size);
+    size_t size_max = piece_size(s, (size_t)n * s->page_bytes, s->size);
     if (string_is_sparse(s)) {
-        size_max = STRING_PAGE_BYTES;
+        size_max = s->page_bytes;
         last = n < s->sparse.dense_count ? MIN(last, s->sparse.dense_count - 1) : number;
     }
     struct blob *page = pages_get_towards(&s->pages, number, last);
@@ -115,15 +122,15 @@ struct visit {
 /* Visits the stored bytes of one page and then its padding. Returns false to end the visit. */
 static bool visit_page(struct string *s, size_t at, const struct visit *v)
 {
-    size_t from = at % STRING_PAGE_BYTES;
-    size_t size = piece_size(at, v->end);
+    size_t from = at % s->page_bytes;
+    size_t size = piece_size(s, at, v->end);
     size_t stored = 0;
-    uint32_t number = find_page(s, page_of(at), page_of(v->end - 1));
+    uint32_t number = find_page(s, page_of(s, at), page_of(s, v->end - 1));
     if (!pages_spend(&s->pages, size)) {
         return false;
     }
     if (number != SPARSE_HOLE) {
-        struct blob *page = get_page(s, page_of(at), number, page_of(v->end - 1));
+        struct blob *page = get_page(s, page_of(s, at), number, page_of(s, v->end - 1));
         if (page == NULL) {
             return false;
         }
@@ -145,8 +152,8 @@ static size_t skip_holes(struct string *s, size_t at, const struct visit *v)
     if (!v->skips_holes || !string_is_sparse(s) || at >= v->end) {
         return at;
     }
-    uint32_t n = sparse_next(&s->sparse, &s->pages, page_of(at), page_of(v->end - 1));
-    return MAX(at, (size_t)n * STRING_PAGE_BYTES);
+    uint32_t n = sparse_next(&s->sparse, &s->pages, page_of(s, at), page_of(s, v->end - 1));
+    return MAX(at, (size_t)n * s->page_bytes);
 }
 
 static void visit(struct string *s, size_t offset, const struct visit *v)
@@ -154,8 +161,8 @@ static void visit(struct string *s, size_t offset, const struct visit *v)
     bool goes_on = string_is_ok(s);
     ensure(!goes_on || v->end <= s->size);
     for (size_t at = offset; goes_on && (at = skip_holes(s, at, v)) < v->end;
-         at += piece_size(at, v->end)) {
-        size_t size = piece_size(at, v->end);
+         at += piece_size(s, at, v->end)) {
+        size_t size = piece_size(s, at, v->end);
         goes_on = string_is_flat(s)
                       ? pages_spend(&s->pages, size) &&
                             v->fn(v->ctx, at, bytes_of(s->object.value.data + at, size))
@@ -198,10 +205,10 @@ bool string_peek(struct string *s, size_t offset, uint8_t *out_byte)
         *out_byte = s->object.value.data[offset];
         return true;
     }
-    uint32_t number = find_page(s, page_of(offset), page_of(offset));
+    uint32_t number = find_page(s, page_of(s, offset), page_of(s, offset));
     struct blob *page = number != SPARSE_HOLE ? pages_peek(&s->pages, number) : NULL;
-    if (page != NULL && offset % STRING_PAGE_BYTES < page->size) {
-        *out_byte = blob_bytes(page).data[offset % STRING_PAGE_BYTES];
+    if (page != NULL && offset % s->page_bytes < page->size) {
+        *out_byte = blob_bytes(page).data[offset % s->page_bytes];
     }
     bool is_known = page != NULL || number == SPARSE_HOLE;
     blob_unref(page);
@@ -237,8 +244,8 @@ static bool has_only_zeros(struct bytes piece)
 /* Overwrites bytes within one page. A page that is covered to its end need not be read. */
 static void change_page(struct string *s, size_t at, struct bytes piece)
 {
-    size_t from = at % STRING_PAGE_BYTES;
-    uint32_t n = page_of(at);
+    size_t from = at % s->page_bytes;
+    uint32_t n = page_of(s, at);
     uint32_t number = find_page(s, n, n);
     if (number == SPARSE_HOLE && string_is_ok(s) && !has_only_zeros(piece)) {
         number = sparse_add(&s->sparse, &s->pages, n);
@@ -246,7 +253,7 @@ static void change_page(struct string *s, size_t at, struct bytes piece)
     if (number == SPARSE_HOLE || !string_is_ok(s)) {
         return;
     }
-    if (from == 0 && piece.size == piece_size(at, s->size)) {
+    if (from == 0 && piece.size == piece_size(s, at, s->size)) {
         pages_set(&s->pages, number, has_only_zeros(piece) ? blob_create(0) : blob_copy(piece));
     } else {
         pages_overwrite(&s->pages, number, get_page(s, n, number, n), from, piece);
@@ -259,12 +266,13 @@ static void change_pages(struct string *s, size_t offset, struct bytes part)
     struct pages *p = &s->pages;
     size_t end = offset + part.size;
     (void)string_expect(s, part.size);
-    while (string_is_ok(s) && !string_is_sparse(s) && p->extent.count < page_count(s->size)) {
+    while (string_is_ok(s) && !string_is_sparse(s) &&
+           p->extent.count < page_count(s->size, s->page_bytes)) {
         pages_set(p, pages_add(p), blob_create(0));
     }
-    for (size_t at = offset; at < end && pages_spend(p, piece_size(at, end));
-         at += piece_size(at, end)) {
-        change_page(s, at, bytes_of(part.data + (at - offset), piece_size(at, end)));
+    for (size_t at = offset; at < end && pages_spend(p, piece_size(s, at, end));
+         at += piece_size(s, at, end)) {
+        change_page(s, at, bytes_of(part.data + (at - offset), piece_size(s, at, end)));
     }
 }
 
@@ -272,6 +280,9 @@ void string_split(struct string *s)
 {
     ensure(string_is_flat(s));
     s->is_changed = true;
+    if (string_is_sparse(s)) {
+        sparse_begin(&s->sparse, &s->pages, s->page_bytes);
+    }
     change_pages(s, 0, s->object.value);
 }
 
@@ -296,20 +307,20 @@ void string_change(struct string *s, size_t offset, struct bytes part)
     if (string_is_flat(s)) {
         string_split(s);
     }
-    if (size > LIMIT_VALUE_BYTES && !string_is_sparse(s)) {
-        sparse_begin(&s->sparse, &s->pages);
-    }
+    bool was_sparse = string_is_sparse(s);
     s->size = size;
+    if (string_is_sparse(s) && !was_sparse) {
+        sparse_begin(&s->sparse, &s->pages, s->page_bytes);
+    }
     change_pages(s, offset, part);
 }
 
 void string_save(struct string *s)
 {
-    uint8_t value[SPARSE_VALUE_BYTES];
+    uint8_t value[SPARSE_VALUE_BYTES_MAX];
     struct object object = s->object;
-    if (string_is_sparse(s)) {
-        sparse_encode(&s->sparse, s->size, value);
-        object.value = bytes_of(value, SPARSE_VALUE_BYTES);
+    if (string_is_sparse(s) && !string_is_flat(s)) {
+        object.value = sparse_encode(&s->sparse, s->size, value);
     } else if (!string_is_flat(s)) {
         put_u32_le(value, (uint32_t)s->size);
         object.value = bytes_of(value, LENGTH_BYTES);

@@ -2,9 +2,9 @@
  * A string is *flat*, with its bytes in the object's row, or it has pages. Page n then holds the
  * bytes from n * STRING_PAGE_BYTES on, and the object's value is the length as a little-endian u32.
  * A short or empty page reads as padded with zeros, so a sparse bitmap takes little room. Beyond
- * LIMIT_VALUE_BYTES a string has the form of sparse.h, and is never handled whole.
+ * STRING_DENSE_PAGES a string has the form of sparse.h, and is never handled whole.
  *
- * Objects of all types with LAYOUT_BYTES are stored like this.
+ * Objects of all types with LAYOUT_BYTES are stored like this, each with its type's size of pages.
  *
  * As in pages.h, changes stay in the handle until they are saved, and the first failure sticks.
  */
@@ -15,6 +15,7 @@
 
 /* These sizes decide which rows are written, so they are part of LEVEL_PAGES. */
 #define STRING_PAGE_BYTES (8u * KIB)
+#define STRING_DENSE_PAGES (LIMIT_VALUE_BYTES / STRING_PAGE_BYTES)
 /* A longer string gets pages when a part of it changes. */
 #define STRING_EDITED_FLAT_BYTES (16u * KIB)
 /* A value that is written whole is mostly read whole, so it stays flat up to this size. */
@@ -28,6 +29,7 @@ struct string {
     bool is_there;
     bool is_changed;
     /* private */
+    uint32_t page_bytes;
     uint8_t *copy; /* all bytes, once a flat string has changed or string_whole has joined pages */
     struct sparse sparse; /* is set only if string_is_sparse */
 };
@@ -44,12 +46,16 @@ bool string_needs_pages(const struct view *view, const struct object *object);
  */
 MUST_CHECK bool string_store(struct view *view, struct bytes key, const struct object *object);
 
-/* Borrows view, key and the object's value. object has LAYOUT_BYTES, or is NULL for an absent key.
+/*
+ * Borrows the view, the key and the object's value. The object has LAYOUT_BYTES, or is NULL for an
+ * absent key.
  */
 void string_open(struct string *s,
                  struct view *view,
                  struct bytes key,
                  const struct object *object);
+/* Makes the object that an absent key is about to get one of another type with LAYOUT_BYTES. */
+void string_set_type(struct string *s, enum object_type type);
 /* Frees memory and forgets unsaved changes. Only changes and string_whole make this necessary. */
 void string_close(struct string *s);
 
@@ -65,7 +71,7 @@ static inline bool string_is_flat(const struct string *s)
 
 static inline bool string_is_sparse(const struct string *s)
 {
-    return s->size > LIMIT_VALUE_BYTES;
+    return s->size > (size_t)STRING_DENSE_PAGES * s->page_bytes;
 }
 
 /*
@@ -74,8 +80,7 @@ static inline bool string_is_sparse(const struct string *s)
  */
 bool string_expect(struct string *s, size_t size);
 
-/* Receives the bytes at `offset`, which are valid during the call. Returns false to end the visit.
- */
+/* Receives the bytes at `offset`, valid during the call. Returns false to end the visit. */
 typedef bool (*string_piece_fn)(void *ctx, size_t offset, struct bytes piece);
 /* Visits a range within the string in order, and spends a unit of work for each byte. */
 void string_visit(struct string *s, size_t offset, size_t size, string_piece_fn fn, void *ctx);
@@ -87,8 +92,7 @@ void string_visit_stored(struct string *s,
                          void *ctx);
 /* Copies a range within the string. After a failure, a part of out_bytes is left as it was. */
 void string_read(struct string *s, size_t offset, size_t size, uint8_t *out_bytes);
-/* Reads one byte if its page is cached. Otherwise the next read that waits fetches that page too.
- */
+/* Reads one byte if its page is cached. Otherwise the next read that waits fetches that page. */
 bool string_peek(struct string *s, size_t offset, uint8_t *out_byte);
 /*
  * Returns all bytes, which are valid until the next call on the handle, or none after a failure.
