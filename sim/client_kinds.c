@@ -43,13 +43,13 @@ void clients_read_all(struct run *r, unsigned node)
     read_some(r, node, LATE);
 }
 
-bool clients_are_idle(const struct run *r)
+const char *clients_find_busy(const struct run *r)
 {
-    bool are_idle = true;
-#define KIND(field, start, is_idle, ...) are_idle = are_idle && is_idle(&r->field);
+    const char *busy = NULL;
+#define KIND(field, start, is_idle, ...) busy = busy != NULL || is_idle(&r->field) ? busy : #field;
 #include "sim/client_kinds.def"
 #undef KIND
-    return are_idle;
+    return busy;
 }
 
 void clients_check(struct run *r)

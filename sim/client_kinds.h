@@ -19,8 +19,8 @@ void clients_start(struct run *r);
 void clients_end(struct run *r, enum clients_end moment);
 /* Has each kind read all its keys through this machine. */
 void clients_read_all(struct run *r, unsigned node);
-/* Returns true if no client awaits a reply, other than those that block. */
-bool clients_are_idle(const struct run *r);
+/* Returns the name of a kind whose clients await a reply, other than those that block, or NULL. */
+const char *clients_find_busy(const struct run *r);
 /* Judges the histories of a run that has ended. */
 void clients_check(struct run *r);
 void clients_deinit(struct run *r);

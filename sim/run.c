@@ -55,7 +55,7 @@ static bool is_formed(const struct run *r)
 static bool is_idle(const struct run *r)
 {
     bool is_lost = !is_cluster(r) && r->nodes[0].has_refused;
-    return is_lost || clients_are_idle(r);
+    return is_lost || clients_find_busy(r) == NULL;
 }
 
 static bool are_waiters_idle(const struct run *r)
@@ -433,7 +433,12 @@ static void heal(struct run *r)
     expect_copies(r, is_placed, "the replicas do not become as the map wishes");
     expect_backups(r);
     clients_end(r, CLIENTS_END_WHEN_HEALED);
-    run_expect(r, is_idle, ANSWER_PATIENCE_US, "clients still wait for answers after healing");
+    if (!run_until_true(r, is_idle, ANSWER_PATIENCE_US) && run_goes_on(r)) {
+        watch_print(&r->watch, r->report);
+        world_fail(&r->world,
+                   "clients still wait for answers after healing: %s",
+                   clients_find_busy(r));
+    }
     if (r->plan.cache.is_on && !r->plan.cache.has_story && run_goes_on(r)) {
         run_evictions(r); /* The last waiters need writes. */
     }

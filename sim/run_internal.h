@@ -18,6 +18,7 @@
 #include "sim/clients/objects.h"
 #include "sim/clients/own_writes.h"
 #include "sim/clients/scanners.h"
+#include "sim/clients/searchers.h"
 #include "sim/clients/slow_reads.h"
 #include "sim/clients/streams/streams.h"
 #include "sim/clients/times.h"
@@ -60,6 +61,7 @@ struct run {
     struct bitmaps bitmaps;
     struct module_client documents;
     struct module_client filters;
+    struct searchers searchers;
     struct stale_clients stale;
     struct cache cache;
     struct feed_clients feed;

@@ -144,6 +144,7 @@ static void run_init(struct run *r)
     bitmaps_init(&r->bitmaps, &r->workload, plan_has(plan, WITH(BITMAPS)));
     documents_init(&r->documents, &r->workload, plan_has(plan, WITH(DOCUMENTS)));
     filters_init(&r->filters, &r->workload, plan_has(plan, WITH(FILTERS)));
+    searchers_init(&r->searchers, &r->workload, plan_has(plan, WITH(SEARCH)));
     cache_init(&r->cache, &r->workload, &plan->cache);
     feed_clients_init(&r->feed, &r->workload, &plan->feed);
     znodes_init(&r->znodes, &r->workload, &r->faults, &plan->znodes);

@@ -167,6 +167,8 @@ static bool add(struct image *m, const struct backup_record *r)
     case BACKUP_SCRIPT:
         omap_put(&m->scripts, r->bytes, NULL);
         return true;
+    case BACKUP_INDEXES:
+        return true; /* A restore checks the definitions. */
     case BACKUP_LIBRARIES:
         return r->bytes.size > 0 && add_libraries(m, r->bytes);
     default:

@@ -9,7 +9,7 @@
 #include "sim/clients/values.h"
 
 #define ASKERS_CLIENT (SIM_CLIENTS_MAX - 1)
-#define COMMAND_BYTES 1024u
+#define COMMAND_BYTES 8192u
 #define SHOWN_BYTES_MAX 160u
 
 void asker_init(struct asker *a,

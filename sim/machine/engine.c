@@ -162,7 +162,7 @@ static enum status sim_engine_write(struct store_engine *e, const struct store_b
     struct sim_engine *s = engine_of(e);
     struct sim_disk *d = &s->machine->disk;
     if (s->machine->disk_bytes_per_s > 0) {
-        uint64_t bytes = TIMES_WRITTEN * batch->rows->bytes;
+        uint64_t bytes = TIMES_WRITTEN * store_batch_bytes(batch);
         s->machine->job_read_us += bytes * SECOND_US / s->machine->disk_bytes_per_s;
     }
     enum sim_gate gate = sim_disk_pass(s->machine, "store write", SIM_CALL_STORE);

@@ -246,6 +246,11 @@ void row_filters(struct plan *plan, struct prng *p)
     row_bitmaps(plan, p);
 }
 
+void row_search(struct plan *plan, struct prng *p)
+{
+    row_bitmaps(plan, p);
+}
+
 void row_tracking(struct plan *plan, struct prng *p)
 {
     add_groups(plan, prng_chance(p, 500) && !plan_has(plan, WITH(SPLITS)) ? 2 : 1);

@@ -76,6 +76,14 @@ double decimal_to_double(const char *text, size_t size)
     return value;
 }
 
+bool decimal_read_double(const char *text, size_t size, double *out_value)
+{
+    const char *end = text + size;
+    text += size > 1 && text[0] == '+' && text[1] != '-' ? 1 : 0;
+    std::from_chars_result result = std::from_chars(text, end, *out_value);
+    return result.ec == std::errc() && result.ptr == end && !std::isnan(*out_value);
+}
+
 size_t decimal_of_double(double value, char room[DECIMAL_DOUBLE_BYTES])
 {
     char *out = room;

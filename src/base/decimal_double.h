@@ -2,6 +2,7 @@
 #ifndef BASE_DECIMAL_DOUBLE_H
 #define BASE_DECIMAL_DOUBLE_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 #define DECIMAL_DOUBLE_BYTES 32u
@@ -12,5 +13,7 @@ size_t decimal_of_double(double value, char room[DECIMAL_DOUBLE_BYTES]);
 size_t decimal_digits_of_double(double value, char room[DECIMAL_DOUBLE_BYTES], int *out_exponent);
 /* Returns the nearest double, which may be infinite. It is 0 if the text is no number. */
 double decimal_to_double(const char *text, size_t size);
+/* Returns false unless all of the text is a number or an infinity, with or without a sign. */
+bool decimal_read_double(const char *text, size_t size, double *out_value);
 
 #endif

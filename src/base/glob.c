@@ -133,3 +133,14 @@ bool glob_matches_metered(struct bytes pattern, struct bytes text, glob_meter_fn
     bool is_matched = matches(&m, text);
     return report_steps(&m) && is_matched;
 }
+
+struct bytes glob_literal_prefix(struct bytes pattern)
+{
+    static const char special[] = {'*', '?', '[', '\\'};
+    struct bytes head = bytes_of(pattern.data, 0);
+    while (head.size < pattern.size &&
+           memchr(special, pattern.data[head.size], sizeof special) == NULL) {
+        head.size++;
+    }
+    return head;
+}

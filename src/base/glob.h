@@ -14,6 +14,9 @@ bool glob_matches(struct bytes pattern, struct bytes text);
 /* Like glob_matches, but ignores ASCII case. */
 bool glob_matches_nocase(struct bytes pattern, struct bytes text);
 
+/* Returns the beginning of a pattern that every text which matches it has too. */
+struct bytes glob_literal_prefix(struct bytes pattern);
+
 /* A meter is told of the steps since its last call. It ends the match by returning false. */
 typedef bool (*glob_meter_fn)(void *ctx, size_t steps);
 /* Works like glob_matches for a text that may be huge. Returns false if the meter ends it. */

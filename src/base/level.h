@@ -139,6 +139,7 @@ enum level {
     LEVEL_QUIET_STREAMS = 25,  /* WATCH does not see the work of consumer groups. */
     LEVEL_SCRUB = 25,          /* The replicas of a group compare their rows. */
     LEVEL_MODULE_TYPES = 25,   /* There are JSON documents and Bloom filters. */
+    LEVEL_SEARCH = 25,         /* There are indexes. */
     LEVEL_NEWEST = LEVEL_SWITCHOVER,
 };
 

@@ -91,6 +91,26 @@
 #define LIMIT_BLOOM_PARTS 512u
 /* Limits the bits that one command tests in a Bloom filter. */
 #define LIMIT_BLOOM_PROBES 8388608u
+/* Limits the indexes of a cluster, the arguments of one FT.CREATE, and those of all together. */
+#define LIMIT_INDEXES 1024u
+#define LIMIT_INDEX_DEFINITION_BYTES (64u * KIB)
+#define LIMIT_INDEXES_BYTES (4u * MIB)
+/* Limits the parts of one index. */
+#define LIMIT_INDEX_PREFIXES 64u
+#define LIMIT_INDEX_FIELDS 1024u
+#define LIMIT_INDEX_TEXT_FIELDS 64u
+#define LIMIT_VECTOR_DIMENSIONS 32768u
+/* Limits the words, stems, tags and numbers that an index takes from one document, and their size.
+ */
+#define LIMIT_EXTRACT_VALUES 262144u
+#define LIMIT_EXTRACT_BYTES (8u * MIB)
+/* Limits the arguments of FT.SEARCH. */
+#define LIMIT_SEARCH_BYTES MIB
+/* Limits how deeply the clauses of a query nest, and their number. */
+#define LIMIT_QUERY_DEPTH 128u
+#define LIMIT_QUERY_CLAUSES 8192u
+/* Limits the offset and the count of a search together, and the K of KNN. */
+#define LIMIT_SEARCH_HITS 100000u
 /* Limits the text of a score or another floating-point number. */
 #define LIMIT_FLOAT_BYTES (5u * KIB - 1u)
 /* Limits the total size of the strings that one BITOP reads. A key counts each time it is named. */

@@ -17,6 +17,9 @@ enum command_preparation {
     PREPARE_HOT_KEYS,
     PREPARE_HEALTH,
     PREPARE_SLOWLOG,
+    PREPARE_SEARCH,
+    PREPARE_INDEX_INFO,
+    PREPARE_INDEX_LIST,
     /* The preparations from here on change what other commands do, or end them. */
     PREPARE_FIRST_WITH_EFFECT,
     PREPARE_SCRIPT_FLUSH = PREPARE_FIRST_WITH_EFFECT,
@@ -42,6 +45,8 @@ enum command_preparation {
     PREPARE_SET_USER,
     PREPARE_SET_PASSWORD,
     PREPARE_SET_LIMIT,
+    PREPARE_INDEX_CREATE,
+    PREPARE_INDEX_DROP,
     PREPARE_COUNT,
 };
 

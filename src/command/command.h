@@ -102,6 +102,7 @@ enum command_section {
     SECTION_CHANGES,
     SECTION_JSON,
     SECTION_BLOOM,
+    SECTION_SEARCH,
 };
 
 /* This describes to COMMAND INFO the keys that follow an option. */

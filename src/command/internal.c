@@ -89,6 +89,8 @@ const struct command command_table_transact[] = {
      .summary = "Run scripts"},
     {ROW("scripted", COMMAND_ID_SCRIPTED, LEVEL_SCRIPTS, COMMAND_WRITE, ARGUMENT_OUTCOMES),
      .summary = "Replay writes"},
+    {ROW("search", COMMAND_ID_SEARCH, LEVEL_SEARCH, COMMAND_READ, ARGUMENT_SEARCH),
+     .summary = "Search or describe an index in one group"},
     {.name = "revoke",
      .id = COMMAND_ID_REVOKE,
      .semantics = 1,

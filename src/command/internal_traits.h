@@ -20,6 +20,7 @@ enum internal_argument {
     ARGUMENT_LIMIT,      /* struct evict_settings */
     ARGUMENT_ZNODES,     /* struct zk_order */
     ARGUMENT_HISTORY,    /* struct history_request */
+    ARGUMENT_SEARCH,     /* struct search_order */
     ARGUMENT_EMPTY,      /* A gateway sends it only with a read. */
     /* Only a leader proposes the rest. */
     ARGUMENT_OUTCOMES, /* a sequence of struct script_outcome */

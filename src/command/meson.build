@@ -29,6 +29,7 @@ command_lib = static_library(
         'monitor_text.c',
         'pubsub.c',
         'rights.c',
+        'search.c',
         'secret.c',
         'syntax.c',
         'table.c',

@@ -4,6 +4,7 @@
 
 #include "base/codec.h"
 #include "base/crc.h"
+#include "base/glob.h"
 #include "base/omap.h"
 #include "base/protocol/resp_writer.h"
 #include "command/admin/admin.h"
@@ -166,21 +167,19 @@ bool rights_allow_reading(struct bytes rights,
 }
 
 /* Adds the patterns that may match keys with the prefix. Returns true if one matches them all. */
-static bool add_readable(const struct selector *s, struct bytes prefix, struct omap *patterns)
+static bool add_usable(const struct selector *s,
+                       struct bytes prefix,
+                       unsigned uses,
+                       struct omap *patterns)
 {
-    static const char special[] = {'*', '?', '[', '\\'};
-    bool has_all = selector_has_all_keys(s, KEY_READ);
+    bool has_all = selector_has_all_keys(s, uses);
     struct bytes word;
     for (struct bytes rest = s->keys; !has_all && rights_split(&rest, ' ', &word);) {
-        if (word.size == 0 || (word.data[0] & KEY_READ) == 0) {
+        if (word.size == 0 || (word.data[0] & uses) != uses) {
             continue;
         }
         struct bytes pattern = bytes_from(word, 1);
-        struct bytes head = bytes_of(pattern.data, 0);
-        while (head.size < pattern.size &&
-               memchr(special, pattern.data[head.size], sizeof special) == NULL) {
-            head.size++;
-        }
+        struct bytes head = glob_literal_prefix(pattern);
         if (bytes_has_prefix(prefix, head) || bytes_has_prefix(head, prefix)) {
             has_all =
                 head.size <= prefix.size && bytes_equal_text(bytes_from(pattern, head.size), "*");
@@ -190,17 +189,38 @@ static bool add_readable(const struct selector *s, struct bytes prefix, struct o
     return has_all;
 }
 
+static bool gather_usable(struct bytes rights,
+                          const struct command *command,
+                          struct bytes prefix,
+                          unsigned uses,
+                          struct omap *patterns)
+{
+    struct question q = {.command = command, .arg_count = 1};
+    struct selector s;
+    bool has_all = false;
+    while (!has_all && rights_next_selector(&rights, &s)) {
+        has_all = has_command(&s, &q) && add_usable(&s, prefix, uses, patterns);
+    }
+    return has_all;
+}
+
+bool rights_allow_prefix(struct bytes rights,
+                         const struct command *command,
+                         struct bytes prefix,
+                         unsigned uses)
+{
+    struct omap patterns = {0};
+    bool has_all = gather_usable(rights, command, prefix, uses, &patterns);
+    omap_deinit(&patterns);
+    return has_all;
+}
+
 uint32_t rights_sum_readable(struct bytes rights,
                              const struct command *command,
                              struct bytes prefix)
 {
-    struct question q = {.command = command, .arg_count = 1};
     struct omap patterns = {0};
-    struct selector s;
-    bool has_all = false;
-    while (!has_all && rights_next_selector(&rights, &s)) {
-        has_all = has_command(&s, &q) && add_readable(&s, prefix, &patterns);
-    }
+    bool has_all = gather_usable(rights, command, prefix, KEY_READ, &patterns);
     uint32_t sum = crc32c(has_all, prefix.data, prefix.size);
     if (!has_all) {
         omap_each(item, &patterns) {

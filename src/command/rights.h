@@ -32,6 +32,11 @@ bool rights_allow_reading(struct bytes rights,
 uint32_t rights_sum_readable(struct bytes rights,
                              const struct command *command,
                              struct bytes prefix);
+/* Returns whether a command without keys of its own may use all keys that have this prefix. */
+bool rights_allow_prefix(struct bytes rights,
+                         const struct command *command,
+                         struct bytes prefix,
+                         unsigned uses);
 /* Returns whether the rights include KEY_READ or KEY_WRITE for every key. */
 bool rights_allow_all_keys(struct bytes rights, unsigned uses);
 #define RIGHTS_NEED_ALL_KEYS                                                                       \

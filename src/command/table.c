@@ -538,6 +538,7 @@ static const struct section {
     [SECTION_CHANGES] = {"changes", 0},
     [SECTION_JSON] = {"json", CATEGORY_JSON},
     [SECTION_BLOOM] = {"bf", CATEGORY_BLOOM},
+    [SECTION_SEARCH] = {"search", CATEGORY_SEARCH},
 };
 
 const char *command_section_name(const struct command *command)

@@ -8,6 +8,7 @@ node_lib = static_library(
         'node_eviction.c',
         'node_groups.c',
         'node_guest.c',
+        'node_indexes.c',
         'node_limit.c',
         'node_loading.c',
         'node_locks.c',

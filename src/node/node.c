@@ -587,6 +587,7 @@ void node_destroy(struct node *node)
     peers_destroy(node->peers);
     tls_destroy(node->tls);
     message_entries_deinit(&node->entries);
+    indexes_destroy(node->indexes);
     loans_deinit(&node->loans);
     if (node->is_store_open) {
         store_deinit(&node->store);

@@ -40,6 +40,7 @@ bool node_holds_write_back(void *owner)
 void node_written_back(void *owner)
 {
     struct node *node = owner;
+    indexes_written_back(node->indexes);
     if (!node_store_lasts(node)) {
         return; /* Entries stay in memory, because no snapshot can replace them. */
     }

@@ -15,6 +15,7 @@
 #include "gateway/members/members.h"
 #include "gateway/router/router.h"
 #include "gateway/scrub/scrub.h"
+#include "gateway/search/search.h"
 #include "gateway/settings/settings.h"
 #include "gateway/txn/combine/combine.h"
 #include "gateway/users/users.h"
@@ -131,6 +132,7 @@ struct node {
     struct log log;
     struct store store;
     struct loans loans;
+    struct indexes *indexes;
     struct birth_wait birth_wait;
     uint32_t recovered;          /* that of the map, once the feeds have begun anew */
     struct snapshots *snapshots; /* NULL: the store is volatile */
@@ -175,6 +177,7 @@ struct node {
         struct gateway_backups backups;
         struct gateway_members members;
         struct gateway_scrub scrub;
+        struct gateway_search search;
     } services;
     struct pubsub *pubsub;
     struct key_counts *key_counts;
@@ -210,6 +213,14 @@ void node_create_peers(struct node *node);
 MUST_CHECK enum status node_replay(struct node *node, struct error *error);
 /* Opens all that the identity of a member leads to, and starts serving. */
 MUST_CHECK enum status node_open_member(void *owner, struct error *error);
+
+/* node_indexes.c */
+/* Reads the indexes from the store, which has just been opened. */
+MUST_CHECK enum status node_open_indexes(struct node *node, struct error *error);
+/* These two implement the store's options. */
+bool node_will_derive(void *owner);
+MUST_CHECK enum status node_derive(void *owner, struct store_derivation *d);
+void node_indexes_flush(struct node *node);
 
 /* node_stop.c */
 /* Advances this node's stop, and answers other nodes that stop. Call it at the end of each turn. */

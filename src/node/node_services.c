@@ -57,6 +57,7 @@ void node_services_create(struct node *node)
                     .order_split = cluster_order_split,
                     .recover = node_recover,
                     .owner = c},
+        .search = {all, .indexes = node->indexes},
         .scrub = {all,
                   .cuts = node->cuts,
                   .groups = node->groups,
@@ -72,6 +73,7 @@ void node_services_create(struct node *node)
     routines_register(all, &backups_service, &s->backups);
     routines_register(all, &members_service, &s->members);
     routines_register(all, &scrub_service, &s->scrub);
+    routines_register(all, &search_service, &s->search);
     routines_register(all, &server_service, &node->server);
     routines_register(all, &reports_service, c);
     node->scripts.functions = &s->scripts.functions;

@@ -48,6 +48,7 @@ static void close_all(struct node *node)
     if (node->snapshots != NULL) {
         snapshots_stop(node->snapshots);
     }
+    indexes_stop(node->indexes);
     store_stop_fetching(&node->store);
     cuts_stop(node->cuts);
     census_channel_stop(node->census_channel);

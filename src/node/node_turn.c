@@ -101,6 +101,7 @@ static void write_to_disk(struct node *node)
         disk_flush(&node->disk);
     }
     if (node->cluster.has_started_groups && node->cluster.state != NODE_STATE_CLOSING) {
+        node_indexes_flush(node);
         store_flush(&node->store);
     }
 }

@@ -37,6 +37,7 @@ shard_lib = static_library(
         'reads/place.c',
         'reads/readers.c',
         'reads/reads.c',
+        'reads/search.c',
         'runahead/advance.c',
         'runahead/lane.c',
         'runahead/pace.c',
@@ -87,10 +88,10 @@ shard_lib = static_library(
         'znodes/sweeper.c',
     ),
     include_directories: root_inc,
-    dependencies: [command_dep, snapshot_dep],
+    dependencies: [command_dep, index_dep, snapshot_dep],
 )
 shard_dep = declare_dependency(
     link_with: shard_lib,
     include_directories: root_inc,
-    dependencies: [command_dep, snapshot_dep],
+    dependencies: [command_dep, index_dep, snapshot_dep],
 )

@@ -71,11 +71,12 @@ struct shard_read {
     uint64_t proposal;      /* that of the expiry that it waits for */
     uint64_t vote;          /* for a whole database: newest vote whose outcome it awaits */
     struct read_line *line; /* the line it waits in, or NULL */
-    /* Invariant: at most one of these four is set. */
+    /* Invariant: at most one of these five is set. */
     struct read_fetch *fetch;   /* brings its rows, or those of a script */
     struct read_copy *copy;     /* copies large values into its reply */
     struct reader *reader;      /* runs it in steps */
     struct read_waiter *waiter; /* waits for a reader or a copy to end */
+    struct index_job *search;   /* reads an index for it */
     unsigned expiries_met;      /* how often it has found a key or fields due */
     uint64_t locking;    /* the last proposal that could change named locks when it arrived */
     bool coordinates;    /* It reads named locks or the tree. */
@@ -85,6 +86,8 @@ struct shard_read {
     bool is_copied;      /* Its copy or reader has completed the reply. */
     bool is_turned_away; /* It must return to its gateway, as after large replies. */
     bool was_outdated;   /* A reader has failed, so apply waits for the next. */
+    bool lists;          /* That job answers a SCAN. */
+    bool shuns_index;    /* A job has met more keys than it lists, or due ones that must stay. */
 };
 
 /* It keeps this for a write or a placed read. */
@@ -238,6 +241,7 @@ struct shard_options {
     struct snapshots *snapshots; /* NULL if snapshots are neither sent nor received */
     struct cuts *cuts;           /* NULL if no backup is ever taken */
     struct loans *loans;         /* NULL if no group of the node ever splits */
+    struct indexes *indexes;     /* NULL if nothing is ever searched */
     struct scripts *scripts;     /* NULL if no script is ever submitted */
     struct recency *recency;     /* NULL if only writes count as uses */
     struct census *census;       /* NULL if the data never has a limit */
@@ -550,6 +554,8 @@ bool shard_band_bytes(const struct shard *s, uint64_t out_bytes[BAND_COUNT]);
  */
 uint64_t shard_bytes(const struct shard *s);
 bool shard_is_counted(const struct shard *s);
+/* Appends a struct index_group (model/index/indexes.h), unless the group has no keys here. */
+void shard_list_for_indexes(const struct shard *s, struct buf *out);
 /* Returns a database's key counts for INFO, from this replica's possibly stale state. */
 struct view_counts shard_counts(const struct shard *s, uint8_t database);
 /* These do the same for the bands whose bits are set. */

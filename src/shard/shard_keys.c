@@ -263,6 +263,8 @@ enum status shard_validate(struct shard *s, const struct command *command, struc
         return shard_history_validate_trim(argument);
     case ARGUMENT_SCRUB:
         return shard_scrub_validate(argument);
+    case ARGUMENT_SEARCH:
+        return STATUS_OK; /* It is never logged, and a bad one gets an error. */
     case ARGUMENT_EMPTY:
         return argument.size == 0 ? STATUS_OK : STATUS_CORRUPT;
     case ARGUMENT_OUTCOMES:
@@ -383,7 +385,7 @@ static bool each_looked_at(struct shard *s, struct bytes argument, command_key_f
            shard_each_listed_key(s, look.body, fn, ctx);
 }
 
-/* SCRIPTRUN and LOCKREAD have no handler, because the leader's queues take them. */
+/* SCRIPTRUN, LOCKREAD and SEARCH have no handler, because queues and the indexes take them. */
 const struct shard_handler shard_handlers[COMMAND_ID_COUNT] = {
     [COMMAND_ID_EXEC] = {shard_exec_apply, each_in_work},
     [COMMAND_ID_EXECREAD] = {shard_read_exec, each_in_work},
@@ -452,7 +454,8 @@ static void add_databases(const struct command *command,
         databases->read |= ((1u << DATABASES_STORED) - 1) & ~(1u << DATABASE_HOLDERS);
         return;
     }
-    if (command->handler == NULL || command->keys.first != 0) {
+    if ((command->handler == NULL && command->id != COMMAND_ID_SEARCH) ||
+        command->keys.first != 0) {
         return;
     }
     if ((command->flags & COMMAND_WRITE) != 0) {

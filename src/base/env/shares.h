@@ -28,6 +28,7 @@ enum share {
     SHARE_REPLIES = 64,        /* long replies of one turn, and those queued for one peer */
     SHARE_TASKS = 64,          /* Beyond it, long reads run one by one, and so do long writes. */
     SHARE_FETCHED = 16,        /* rows that transactions have fetched */
+    SHARE_INDEXING = 8,        /* what one write-back changes in indexes */
     SHARE_SCRIPTS = 8,         /* Lua */
     SHARE_SCRIPT_TEXTS = 128,  /* each of the two caches of scripts */
     SHARE_MESSAGES = 64,       /* published messages that wait for their delivery */

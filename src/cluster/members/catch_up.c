@@ -52,7 +52,7 @@ bool cluster_has_caught_up(const struct cluster *c)
             return false;
         }
     }
-    return true;
+    return c->indexes_lacking == 0 || !disk_has_spare(c->disk); /* A build waits for room. */
 }
 
 static bool keeps_up(const struct cluster *c, uint32_t number)

@@ -282,7 +282,7 @@ void cluster_lead_flush(struct cluster *c)
         return;
     }
     bool is_due = cluster_is_stopping(c);
-    bool is_behind = false;
+    bool is_behind = c->indexes_lacking > 0; /* It could answer no search (INDEX-5). */
     group_set_each(g, c->held) {
         const struct replica *r = c->groups[g].replica;
         is_due = is_due || replica_is_leader(r) != (c->seats[g].leads_since_ms != 0);

@@ -4,18 +4,28 @@
 #include "base/protocol/resp_writer.h"
 #include "command/rdb/module.h"
 
+/* Returns NULL behind the last. Search follows the modules that have types. */
+static const char *module_name(size_t i)
+{
+    size_t types = 0;
+    while (rdb_modules[types] != NULL) {
+        types++;
+    }
+    return i < types ? rdb_modules[i]->name : i == types ? "search" : NULL;
+}
+
 void modules_write(struct command_call *call, uint8_t resp)
 {
     bool has_any =
         !call->client->is_at_sentinel && !command_lacks_level(call->server, LEVEL_MODULE_TYPES);
     size_t count = 0;
-    while (has_any && rdb_modules[count] != NULL) {
+    while (has_any && module_name(count) != NULL) {
         count++;
     }
     resp_write_array(call->reply, count);
     for (size_t i = 0; i < count; i++) {
         resp_write_map(call->reply, resp, 4);
-        resp_field_text(call->reply, "name", rdb_modules[i]->name);
+        resp_field_text(call->reply, "name", module_name(i));
         resp_field_integer(call->reply, "ver", RDB_MODULE_VERSION);
         resp_field_text(call->reply, "path", "");
         resp_write_bulk_text(call->reply, "args");
@@ -25,10 +35,10 @@ void modules_write(struct command_call *call, uint8_t resp)
 
 void modules_append_info(struct buf *out)
 {
-    for (const struct rdb_module *const *m = rdb_modules; *m != NULL; m++) {
+    for (size_t i = 0; module_name(i) != NULL; i++) {
         buf_printf(out,
                    "module:name=%s,ver=%d,api=1,filters=0,usedby=[],using=[],options=[]\r\n",
-                   (*m)->name,
+                   module_name(i),
                    RDB_MODULE_VERSION);
     }
 }

@@ -27,6 +27,14 @@ static enum command_result module_list_run(struct command_call *call);
     "ERR there are no count-min sketches; HINCRBY counts exactly, also beyond memory"
 #define HINT_TOP "ERR there is no top-k; ZINCRBY and ZRANGE count and rank exactly"
 #define HINT_DIGEST "ERR there is no t-digest; a sorted set gives exact ranks and quantiles"
+#define HINT_AGGREGATE                                                                             \
+    "ERR there are no aggregations; use FT.SEARCH, and group its results in the application"
+#define HINT_ALTER                                                                                 \
+    "ERR an index cannot be changed or have an alias; create another, and then drop this one"
+#define HINT_ENGINE                                                                                \
+    "ERR FT.SEARCH has no scores, suggestions, synonyms, dictionaries or plans to show"
+#define HINT_VECTOR_SETS                                                                           \
+    "ERR there are no vector sets; FT.CREATE indexes the vectors of hashes and JSON documents"
 /* A standalone Redis gives the same reply. */
 #define HINT_CLUSTER "ERR This instance has cluster support disabled"
 
@@ -134,6 +142,31 @@ const struct command command_table_refused[] = {
     REFUSED("pfselftest",
             1,
             "ERR this server has no built-in tests; PFADD, PFCOUNT and PFMERGE work as in Redis"),
+    REFUSED("ft.aggregate", -1, HINT_AGGREGATE),
+    REFUSED("ft.cursor", -1, HINT_AGGREGATE),
+    REFUSED("ft.hybrid", -1, HINT_AGGREGATE),
+    REFUSED("ft.tagvals", -1, HINT_AGGREGATE),
+    REFUSED("ft.alter", -1, HINT_ALTER),
+    REFUSED("ft.aliasadd", -1, HINT_ALTER),
+    REFUSED("ft.aliasupdate", -1, HINT_ALTER),
+    REFUSED("ft.aliasdel", -1, HINT_ALTER),
+    REFUSED("ft.explain", -1, HINT_ENGINE),
+    REFUSED("ft.explaincli", -1, HINT_ENGINE),
+    REFUSED("ft.profile", -1, HINT_ENGINE),
+    REFUSED("ft.spellcheck", -1, HINT_ENGINE),
+    REFUSED("ft.sugadd", -1, HINT_ENGINE),
+    REFUSED("ft.sugget", -1, HINT_ENGINE),
+    REFUSED("ft.sugdel", -1, HINT_ENGINE),
+    REFUSED("ft.suglen", -1, HINT_ENGINE),
+    REFUSED("ft.synupdate", -1, HINT_ENGINE),
+    REFUSED("ft.syndump", -1, HINT_ENGINE),
+    REFUSED("ft.dictadd", -1, HINT_ENGINE),
+    REFUSED("ft.dictdel", -1, HINT_ENGINE),
+    REFUSED("ft.dictdump", -1, HINT_ENGINE),
+    REFUSED("ft.config", -1, "ERR search has no settings; give DIALECT with each FT.SEARCH"),
+    REFUSED("ft.drop", -1, "ERR use FT.DROPINDEX, with DD to delete the documents"),
+    REFUSED("vadd", -1, HINT_VECTOR_SETS),
+    REFUSED("vsim", -1, HINT_VECTOR_SETS),
     REFUSED("cf.reserve", -2, HINT_CUCKOO),
     REFUSED("cf.add", -2, HINT_CUCKOO),
     REFUSED("cf.addnx", -2, HINT_CUCKOO),

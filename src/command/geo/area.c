@@ -3,9 +3,7 @@
 
 #include <math.h>
 
-#define EARTH_RADIUS 6372797.560856
 #define HALF_EQUATOR 20037726.37
-#define RADIANS_PER_DEGREE (M_PI / 180.0)
 
 /* Cells get narrow towards the poles, so a search takes a coarser grid beyond each of these. */
 #define HIGH_LATITUDE 66.0
@@ -13,34 +11,12 @@
 
 /* ---- distances ------------------------------------------------------------------------------- */
 
-static double radians(double degrees)
-{
-    return degrees * RADIANS_PER_DEGREE;
-}
-
-static double meridian_distance(struct geo_point a, struct geo_point b)
-{
-    return EARTH_RADIUS * fabs(radians(b.latitude) - radians(a.latitude));
-}
-
-double geo_distance(struct geo_point a, struct geo_point b)
-{
-    double across = sin((radians(b.longitude) - radians(a.longitude)) / 2);
-    if (across == 0) {
-        return meridian_distance(a, b);
-    }
-    double along = sin((radians(b.latitude) - radians(a.latitude)) / 2);
-    double haversine =
-        along * along + cos(radians(a.latitude)) * cos(radians(b.latitude)) * across * across;
-    /* Between opposite points rounding may exceed 1, and a score must never be NaN. */
-    return 2 * EARTH_RADIUS * asin(sqrt(haversine < 1 ? haversine : 1));
-}
-
 bool geo_area_contains(const struct geo_area *area, struct geo_point point, double *out_distance)
 {
     struct geo_point abreast = {.longitude = area->center.longitude, .latitude = point.latitude};
-    if (area->is_box && (meridian_distance(point, area->center) > area->half_height * area->unit ||
-                         geo_distance(point, abreast) > area->half_width * area->unit)) {
+    if (area->is_box &&
+        (geo_meridian_distance(point, area->center) > area->half_height * area->unit ||
+         geo_distance(point, abreast) > area->half_width * area->unit)) {
         return false;
     }
     *out_distance = geo_distance(area->center, point);
@@ -53,10 +29,10 @@ bool geo_area_contains(const struct geo_area *area, struct geo_point point, doub
 static struct geo_bounds bounds_of(const struct geo_area *area)
 {
     struct geo_point c = area->center;
-    double up = area->half_height * area->unit / EARTH_RADIUS / RADIANS_PER_DEGREE;
+    double up = geo_degrees_of(area->half_height * area->unit);
     double edge = c.latitude < 0 ? c.latitude - up : c.latitude + up;
     double aside =
-        area->half_width * area->unit / EARTH_RADIUS / cos(radians(edge)) / RADIANS_PER_DEGREE;
+        area->half_width * area->unit / GEO_EARTH_RADIUS / cos(geo_radians(edge)) / geo_radians(1);
     return (struct geo_bounds){
         .west = c.longitude - aside,
         .east = c.longitude + aside,

@@ -1,5 +1,5 @@
 /*
- * Distances on the earth, and the areas that a search covers. These use `sin` and `cos`, so only a
+ * The areas that a search covers. These use `sin` and `cos`, so only a
  * command with COMMAND_INEXACT may call them (COMMAND-4).
  */
 #ifndef COMMAND_GEO_AREA_H
@@ -23,8 +23,6 @@ struct geo_area {
     double unit; /* in meters */
 };
 
-/* Distances are in meters, on a sphere. */
-double geo_distance(struct geo_point a, struct geo_point b);
 /* Returns true if the point is inside, and then gives its distance from the center. */
 bool geo_area_contains(const struct geo_area *area, struct geo_point point, double *out_distance);
 /*

@@ -102,17 +102,8 @@ const char *geo_read_point(const struct bytes words[2],
 
 const char *geo_read_unit(struct bytes word, double *out_meters)
 {
-    static const struct {
-        const char *name;
-        double meters;
-    } units[] = {{"m", 1}, {"km", 1000}, {"ft", 0.3048}, {"mi", 1609.34}};
-    for (size_t i = 0; i < sizeof units / sizeof units[0]; i++) {
-        if (bytes_equal_nocase(word, units[i].name)) {
-            *out_meters = units[i].meters;
-            return NULL;
-        }
-    }
-    return "ERR unsupported unit provided. please use M, KM, FT, MI";
+    *out_meters = geo_meters_of(word);
+    return *out_meters > 0 ? NULL : "ERR unsupported unit provided. please use M, KM, FT, MI";
 }
 
 static void write_coordinate(struct collection *c, double degrees)

@@ -8,17 +8,10 @@
 #ifndef COMMAND_GEO_GEOHASH_H
 #define COMMAND_GEO_GEOHASH_H
 
-#include <stdbool.h>
-#include <stdint.h>
+#include "model/data/geo_point.h"
 
 #define GEOHASH_DEPTH_MAX 26u
 #define GEOHASH_TEXT_BYTES 11u
-
-/* Both are in degrees. */
-struct geo_point {
-    double longitude;
-    double latitude;
-};
 
 /*
  * A grid has 2^depth columns and as many rows. As in Redis, its eastern and northern edges belong

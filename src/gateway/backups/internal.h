@@ -4,6 +4,7 @@
 
 #include "gateway/backups/backups.h"
 #include "gateway/scripts/scripts.h"
+#include "gateway/search/search.h"
 #include "gateway/users/users.h"
 #include "model/format/cut_message.h"
 

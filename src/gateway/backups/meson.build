@@ -11,10 +11,10 @@ backups_lib = static_library(
         'switchover.c',
     ),
     include_directories: root_inc,
-    dependencies: [scripts_dep, users_dep, doctor_dep],
+    dependencies: [scripts_dep, search_dep, users_dep, doctor_dep],
 )
 backups_dep = declare_dependency(
     link_with: backups_lib,
     include_directories: root_inc,
-    dependencies: [scripts_dep, users_dep, doctor_dep],
+    dependencies: [scripts_dep, search_dep, users_dep, doctor_dep],
 )

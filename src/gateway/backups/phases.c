@@ -232,7 +232,8 @@ static bool open_groups(struct routine *routine,
     bool empties = state->order.phase == LOAD_ABORTING || loading_is_flush(&state->order);
     bool may_have_staged = !loading_can_be_undone(&state->order);
     return load_tell_groups(routine, state->order, phase) &&
-           (!empties || libraries_flush(routine)) &&
+           (!empties ||
+            (libraries_flush(routine) && search_catalog_replace(routine, (struct bytes){0}))) &&
            (!may_have_staged ||
             routine_ask_metadata(routine, COMMAND_ID_DEL, STAGED_KEY, (struct bytes[2]){{0}})) &&
            load_decide(routine, state, phase);

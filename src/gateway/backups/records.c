@@ -1,4 +1,5 @@
-/* DOUGONG CATALOG gives out the records of users, libraries and scripts, and takes them in. */
+/* DOUGONG CATALOG gives out the records of users, libraries, indexes and scripts, and takes them
+ * in. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -54,12 +55,51 @@ bool records_append_users(struct bytes newest,
     return is_good;
 }
 
+/* Reads the version of a key in the metadata group, which is 0 while that is absent. */
+static bool read_version(struct routine *routine, const char *name, int64_t *out_version)
+{
+    struct txn_answer answer;
+    struct buf key = buf_empty(BUF_UNBOUNDED);
+    txn_key_append(&key, &(struct txn_key){.key = bytes_of_text(name)});
+    struct call_request request = {.id = COMMAND_ID_VERSIONS,
+                                   .args = {buf_bytes(&key)},
+                                   .pass = routine->pass};
+    bool is_answered = routine_ask_group(routine, &request);
+    buf_deinit(&key);
+    if (!is_answered) {
+        return false;
+    }
+    if (txn_answer_read(routine->call.value.text, &answer) != STATUS_OK ||
+        answer.versions.size != sizeof(uint64_t)) {
+        return routine_fail(routine, "TRYAGAIN the metadata group has given no version");
+    }
+    uint64_t version = get_u64_le(answer.versions.data);
+    *out_version = (version & TXN_VERSION_ABSENT) != 0 ? 0 : (int64_t)version;
+    return true;
+}
+
+/* The version is read first, so a change in between makes the tool's second look differ. */
+static bool read_indexes(struct routine *routine, int64_t *out_version, struct buf *records)
+{
+    struct buf catalog = buf_empty(BUF_UNBOUNDED);
+    bool is_good =
+        *routine->all->level < LEVEL_SEARCH || read_version(routine, INDEXES_KEY, out_version);
+    if (is_good && records != NULL && *out_version > 0) {
+        is_good = search_catalog_read(routine, &catalog);
+        append(records, BACKUP_INDEXES, buf_bytes(&catalog));
+    }
+    buf_deinit(&catalog);
+    return is_good;
+}
+
 /* A lease is not enough here, because it lets the node's users be 2 s old (ACL-8). */
 static void read_state(struct routine *routine, bool has_records, struct buf *records)
 {
     const struct gateway_scripts *g = scripts_of(routine);
     const struct acl *acl = users_of(routine)->acl;
-    if (!users_read(routine) || !libraries_read(routine)) {
+    int64_t indexes_version = 0;
+    if (!read_indexes(routine, &indexes_version, has_records ? records : NULL) ||
+        !users_read(routine) || !libraries_read(routine)) {
         return;
     }
     if (has_records && g->libraries.names.count > 0) {
@@ -70,7 +110,7 @@ static void read_state(struct routine *routine, bool has_records, struct buf *re
     }
     resp_write_array(&routine->out, STATE_NUMBERS + 1);
     resp_write_integer(&routine->out, acl->version);
-    resp_write_integer(&routine->out, g->libraries_version);
+    resp_write_integer(&routine->out, g->libraries_version + indexes_version);
     resp_write_integer(&routine->out, (int64_t)acl->users.count - 1);
     resp_write_integer(&routine->out, (int64_t)g->libraries.names.count);
     resp_write_bulk(&routine->out, buf_bytes(records));
@@ -113,24 +153,12 @@ static bool scan_scripts(struct routine *routine, int64_t *inout_cursor, struct 
     return is_good || routine_fail(routine, "ERR the stored scripts make no sense");
 }
 
-/* The version is 0 while there is no script. */
-static void read_scripts_version(struct routine *routine, struct buf *key)
+static void read_scripts_version(struct routine *routine)
 {
-    struct txn_answer answer;
-    txn_key_append(key, &(struct txn_key){.key = bytes_of_text(SCRIPTS_KEY)});
-    struct call_request request = {.id = COMMAND_ID_VERSIONS,
-                                   .args = {buf_bytes(key)},
-                                   .pass = routine->pass};
-    if (!routine_ask_group(routine, &request)) {
-        return;
+    int64_t version = 0;
+    if (read_version(routine, SCRIPTS_KEY, &version)) {
+        resp_write_integer(&routine->out, version);
     }
-    if (txn_answer_read(routine->call.value.text, &answer) != STATUS_OK ||
-        answer.versions.size != sizeof(uint64_t)) {
-        (void)routine_fail(routine, "TRYAGAIN the metadata group has given no version");
-        return;
-    }
-    uint64_t version = get_u64_le(answer.versions.data);
-    resp_write_integer(&routine->out, (version & TXN_VERSION_ABSENT) != 0 ? 0 : (int64_t)version);
 }
 
 static void read_scripts(struct routine *routine, struct buf *records)
@@ -162,6 +190,11 @@ static void store(struct routine *routine)
         scripts_load(routine);
     } else if (bytes_equal_nocase(kind, "libraries")) {
         libraries_restore(routine);
+    } else if (bytes_equal_nocase(kind, "indexes")) {
+        struct bytes catalog = routine_last_arg(routine);
+        routine_confirm(routine,
+                        search_catalog_check(routine, catalog) &&
+                            search_catalog_replace(routine, catalog));
     } else if (bytes_equal_nocase(kind, "users")) {
         struct bytes users = routine_last_arg(routine);
         routine_confirm(routine,
@@ -180,7 +213,7 @@ void records_serve(struct routine *routine)
         read_settings(routine, &records);
     } else if (load_is_form(routine, "scripts", 4, 4) &&
                bytes_equal_nocase(routine->args[3], "version")) {
-        read_scripts_version(routine, &records);
+        read_scripts_version(routine);
     } else if (load_is_form(routine, "scripts", 4, 4)) {
         read_scripts(routine, &records);
     } else if (load_is_form(routine, "ancestry", 3, 3) || load_is_form(routine, "ancestry", 5, 5)) {

@@ -13,6 +13,7 @@
 /* The names of these fields of STAGED_KEY end with the number of their attempt. */
 #define FIELD_USERS "users"
 #define FIELD_LIBRARIES "libraries"
+#define FIELD_INDEXES "indexes"
 #define FIELD_SCRIPTS "scripts"
 #define FIELD_BYTES 48u
 /* A node without replicas asks this often. Clients wait for the end of a load, so that is urgent.
@@ -143,6 +144,7 @@ static bool install_catalog(struct routine *routine, const struct loading_delta 
     }
     return routine->call.value.integer == 0 ||
            (take_field(routine, FIELD_LIBRARIES, delta->attempt, libraries_replace) &&
+            take_field(routine, FIELD_INDEXES, delta->attempt, search_catalog_replace) &&
             take_field(routine, FIELD_SCRIPTS, delta->attempt, remove_scripts) &&
             take_field(routine, FIELD_USERS, delta->attempt, load_stage_users) &&
             (!delta->serves || (load_install_users(routine) &&
@@ -350,6 +352,7 @@ static void store(struct routine *routine)
     } kinds[] = {
         {FIELD_USERS, load_check_users},
         {FIELD_LIBRARIES, libraries_check},
+        {FIELD_INDEXES, search_catalog_check},
         {FIELD_SCRIPTS, check_digests},
     };
     struct bytes stored = routine_last_arg(routine);

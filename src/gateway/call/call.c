@@ -1,6 +1,7 @@
 #include "gateway/call/call.h"
 
 #include "base/assert.h"
+#include "base/mem.h"
 
 #define REPLY_BYTES_KEPT (64u * KIB)
 
@@ -40,13 +41,20 @@ void call_start(struct call *c, struct router *router, const struct call_request
     size_t arg_count = command_arity_min(command) + request->optional_count;
     ensure(!c->is_busy && c->done != NULL && arg_count <= 1 + CALL_ARGS_MAX);
     memcpy(args + 1, request->args, sizeof request->args);
+    struct bytes *all = args;
+    if (request->key_count > 0) {
+        arg_count = 1 + request->key_count;
+        all = mem_alloc(arg_count * sizeof all[0]);
+        all[0] = args[0];
+        memcpy(all + 1, request->keys, request->key_count * sizeof all[0]);
+    }
     buf_clear(&c->reply, REPLY_BYTES_KEPT);
     c->is_busy = true;
     c->pipeline.writer = request->writer;
     c->pipeline.pass = request->pass;
     c->route = (struct router_request){
         .command = command,
-        .args = args,
+        .args = all,
         .arg_count = arg_count,
         .resp = request->resp != 0 ? request->resp : 2,
         .pipeline = request->pipeline != NULL ? request->pipeline : &c->pipeline,
@@ -65,4 +73,5 @@ void call_start(struct call *c, struct router *router, const struct call_request
     router_submit_to_group(router, request->group, &c->route);
     c->route.args = NULL;
     c->route.memory = NULL;
+    mem_free(all != args ? all : NULL);
 }

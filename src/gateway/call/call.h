@@ -16,7 +16,9 @@ struct call_request {
     enum command_id id;
     /* These follow the name. As many are sent as the command needs at least. */
     struct bytes args[CALL_ARGS_MAX];
-    uint8_t optional_count;           /* So many more are sent. */
+    uint8_t optional_count;   /* So many more are sent. */
+    const struct bytes *keys; /* If there are any, they stand in place of `args`. */
+    size_t key_count;
     uint8_t resp;                     /* 0 selects RESP2 */
     uint16_t pass;                    /* for the call's own pipeline, see router_pipeline.pass */
     uint32_t writer;                  /* for the call's own pipeline, see router_pipeline.writer */

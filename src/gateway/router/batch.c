@@ -387,7 +387,7 @@ bool router_reads_replicated_state(const struct router_subrequest *t)
     return router_reads_keys(t) ||
            (!t->is_write &&
             (shard_reads_for_txn(command) || router_scans(t) || command->id == COMMAND_ID_DBSIZE ||
-             command->id == COMMAND_ID_BANDSIZE));
+             command->id == COMMAND_ID_BANDSIZE || command->id == COMMAND_ID_SEARCH));
 }
 
 /* A local follower can serve a batch of such reads; it just needs a read index. A renewal must not

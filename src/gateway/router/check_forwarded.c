@@ -323,6 +323,7 @@ static bool is_transact_good(struct router *r,
         return (command->flags & COMMAND_READ) != 0;
     case ARGUMENT_LOAD:
     case ARGUMENT_LIMIT:
+    case ARGUMENT_SEARCH:
     case ARGUMENT_HISTORY:
         return true; /* It has no keys, and the shard checks the rest. */
     default:

@@ -79,6 +79,7 @@ static void routine_destroy(struct routine *routine)
     buf_deinit(&routine->answer);
     call_deinit(&routine->call);
     buf_deinit(&routine->arg_bytes);
+    buf_deinit(&routine->rights);
     mem_free(routine->args);
     mem_free(routine);
 }
@@ -297,6 +298,7 @@ static struct routine *routine_create(struct routines *all, routine_fn run)
     buf_init(&routine->out, BUF_UNBOUNDED);
     buf_init(&routine->answer, BUF_UNBOUNDED);
     buf_init(&routine->arg_bytes, BUF_UNBOUNDED);
+    buf_init(&routine->rights, BUF_UNBOUNDED);
     call_init(&routine->call, on_called);
     list_append(&all->list, &routine->link);
     all->count++;
@@ -367,6 +369,8 @@ bool routine_prepare(struct routines *all,
     r->routine->resp = r->resp;
     r->routine->may_repeat = r->may_repeat;
     r->routine->pass = r->pass;
+    r->routine->database = r->database;
+    buf_append_bytes(&r->routine->rights, r->rights);
     r->routine->command = command;
     r->routine->arg_count = arg_count;
     copy_args(r->routine, args, row->args_copied > 0 ? row->args_copied : arg_count);

@@ -12,7 +12,7 @@
 #include "gateway/call/call.h"
 #include "replication/peer/channel.h"
 
-#define ROUTINE_SERVICES_MAX 8u
+#define ROUTINE_SERVICES_MAX 9u
 
 struct routine;
 typedef void (*routine_fn)(struct routine *routine);
@@ -88,6 +88,8 @@ struct routine_request {
     uint8_t resp;
     bool may_repeat;     /* The client sends the same command to each node (SLOTS-6). */
     uint16_t pass;       /* of the connection (format/loading.h); DOUGONG LOAD changes it */
+    uint8_t database;    /* that the connection has selected */
+    struct bytes rights; /* of its user; a routine that is started copies them */
     struct buf prepared; /* receives a program, or a reply */
     void (*done)(struct routine_request *r);
     void (*answered)(struct routine_request *r, uint32_t node, struct bytes text); /* optional */
@@ -109,9 +111,11 @@ struct routine {
     struct bytes *args;
     size_t arg_count;
     uint8_t resp;
-    bool may_repeat; /* see routine_request */
-    uint16_t pass;   /* that its writes carry, and that the request gets back */
-    struct buf out;  /* what the request gets */
+    bool may_repeat;  /* see routine_request */
+    uint16_t pass;    /* that its writes carry, and that the request gets back */
+    uint8_t database; /* see routine_request, also for the next */
+    struct buf rights;
+    struct buf out; /* what the request gets */
     uint64_t deadline_us;
     struct view view;  /* only takes the routine's work */
     struct call call;  /* to the metadata group */

@@ -449,6 +449,9 @@ static bool needs_place(const struct session *session, const struct command *com
     if (command->preparation == PREPARE_STANDBY) {
         return true; /* Its COMMIT counts the records of earlier commands. */
     }
+    if (command->section == SECTION_SEARCH) {
+        return true; /* Its routine must see the earlier writes. */
+    }
     if (command_changes_libraries(command)) {
         return true; /* An earlier FCALL finds its function only when it runs. */
     }

@@ -63,6 +63,8 @@ bool session_prepare(struct session *session, struct txn_command *c)
         p->request.resp = session->client.resp;
         p->request.may_repeat = session->client.topology != NULL;
         p->request.pass = session->pipeline.pass;
+        p->request.database = session->client.database;
+        p->request.rights = buf_bytes(&session->client.user->rights);
         p->has_effect = command_prepares_effect(c->command);
         bool is_done = routine_prepare(routines, &p->request, c->command, c->args, c->arg_count);
         p->has_begun = true;

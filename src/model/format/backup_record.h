@@ -19,11 +19,13 @@ enum backup_kind {
     BACKUP_SCRIPT = 4,    /* the text of one script */
     BACKUP_LIBRARIES = 5, /* all libraries, as the metadata group stores them */
     BACKUP_USERS = 6,     /* all users, likewise, but never as a patch */
-    /* Only deltas have the rest. */
+    /* Only deltas have the next three. */
     BACKUP_DELETED = 7, /* The base need not have the key. */
     /* The object keeps its pages below extent.count, except for the `number` that follow. */
     BACKUP_PATCH = 8,
     BACKUP_PATCH_PAGE = 9, /* Their numbers ascend. */
+    BACKUP_INDEXES =
+        10, /* Any file may have this: the definitions of all indexes, if there were ever any. */
     BACKUP_KIND_END
 };
 

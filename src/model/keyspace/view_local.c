@@ -136,6 +136,22 @@ static bool is_walked(const struct view_local *v)
     return (v->walked & 1u << v->space.database) != 0;
 }
 
+static void tell_indexer(struct view_local *v,
+                         struct bytes key,
+                         const struct object *old,
+                         const struct object *new)
+{
+    struct view_change change = {key,
+                                 old != NULL ? old->type : 0,
+                                 new != NULL ? new->type : 0,
+                                 .bytes = v->page_bytes_put - v->page_bytes_told};
+    change.bytes += new != NULL ? new->value.size : old->value.size;
+    v->page_bytes_told = v->page_bytes_put;
+    if (v->space.database == 0 && v->space.group != 0) {
+        v->indexer->changed(v->indexer, &change);
+    }
+}
+
 /* Writes the row at v->row_key. `old` is the existing object, expired or not, or NULL. */
 static void put_row(struct view_local *v,
                     struct bytes key,
@@ -146,6 +162,9 @@ static void put_row(struct view_local *v,
         history_add_put(v, key, old, new);
     }
     bands_change(v, key, old, new);
+    if (v->indexer->is_on) {
+        tell_indexer(v, key, old, new);
+    }
     local_change_extent(v, key, old != NULL ? &old->extent : &no_extent, &new->extent);
     chores_sweep(v, key, old, new);
     struct blob *blob = object_row(new, v->memory);
@@ -182,6 +201,9 @@ static void remove_row(struct view_local *v,
         history_add_removal(v, key, old, cause);
     }
     bands_change(v, key, old, NULL);
+    if (v->indexer->is_on) {
+        tell_indexer(v, key, old, NULL);
+    }
     v->is_known = false;
     local_change_extent(v, key, &old->extent, &no_extent);
     keep_row(v, NULL);
@@ -685,6 +707,8 @@ void view_local_init(struct view_local *v, struct store *store, struct database 
 {
     *v = (struct view_local){.base.ops = &local_ops, .store = store, .databases = databases};
     static const uint64_t none = 0;
+    static struct view_indexer no_indexer;
+    v->indexer = &no_indexer;
     v->copied_to = &none;
     v->overlay = &overlay_none;
     v->base.execution = &v->execution;
@@ -733,7 +757,7 @@ void view_local_begin(struct view_local *v,
     v->is_range = false;
     v->damage = STATUS_OK;
     v->pages_put = 0;
-    v->page_bytes_put = 0;
+    v->page_bytes_put = v->page_bytes_told = 0;
     forget_large(v);
     if (v->absent.count > 0) {
         omap_deinit(&v->absent);

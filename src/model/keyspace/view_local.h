@@ -23,6 +23,20 @@
 
 struct history;
 
+/* A type is 0 where there is no object. */
+struct view_change {
+    struct bytes key;
+    enum object_type old_type;
+    enum object_type new_type;
+    uint64_t bytes; /* of the row and the pages that were written */
+};
+
+/* Unlike an observer, it hears of every change of an object's row in database 0 (model/index). */
+struct view_indexer {
+    bool is_on;
+    void (*changed)(struct view_indexer *indexer, const struct view_change *change);
+};
+
 struct view_local {
     struct view base;
     struct execution execution; /* The owner sets it for each command. */
@@ -68,6 +82,8 @@ struct view_local {
     const struct overlay *overlay; /* never NULL */
     struct history *history;       /* If not NULL, it gets a record of each change (HISTORY-1). */
     uint64_t history_value_bytes;
+    struct view_indexer *indexer; /* never NULL */
+    uint64_t page_bytes_told;     /* So much of page_bytes_put it has heard of. */
     /* This optional callback runs right before a page is written or deleted. */
     void (*page_changes)(void *owner, const struct page_name *name, struct bytes row_key);
     uint64_t pages_put; /* by the current command */

@@ -69,6 +69,7 @@ enum status backup_catalog_store(struct client_link *link,
         [BACKUP_SCRIPT] = "SCRIPT",
         [BACKUP_LIBRARIES] = "LIBRARIES",
         [BACKUP_USERS] = "USERS",
+        [BACKUP_INDEXES] = "INDEXES",
     };
     const char *kind = kinds[record->kind];
     ensure(kind != NULL);

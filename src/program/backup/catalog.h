@@ -12,8 +12,8 @@
 
 struct backup_catalog {
     uint64_t users_version;
-    uint64_t libraries_version;
-    uint64_t users; /* besides the default one */
+    uint64_t libraries_version; /* includes that of the indexes */
+    uint64_t users;             /* besides the default one */
     uint64_t libraries;
 };
 

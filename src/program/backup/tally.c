@@ -15,7 +15,8 @@ void backup_counts_add(struct backup_counts *c, const struct backup_record *reco
         c->keys[record->key.database]++;
         c->znodes +=
             record->key.database == DATABASE_ZNODES && znode_is_key_of_node(record->key.name);
-    } else if (record->kind == BACKUP_USERS || record->kind == BACKUP_LIBRARIES) {
+    } else if (record->kind == BACKUP_USERS || record->kind == BACKUP_LIBRARIES ||
+               record->kind == BACKUP_INDEXES) {
         c->catalog_crc ^= crc64_jones(record->kind, record->bytes.data, record->bytes.size);
     }
     c->records[record->kind]++;

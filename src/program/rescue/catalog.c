@@ -5,6 +5,7 @@
 
 #include "gateway/backups/backups.h"
 #include "gateway/scripts/scripts.h"
+#include "gateway/search/search.h"
 #include "gateway/users/users.h"
 #include "model/keyspace/hash.h"
 #include "security/acl/patches.h"
@@ -63,6 +64,25 @@ static enum status add_libraries(struct reading *r)
     return status;
 }
 
+static enum status add_indexes(struct reading *r)
+{
+    struct omap by_name = {0};
+    struct buf catalog = buf_empty(BUF_UNBOUNDED);
+    hash_range_from(&r->hash, 0);
+    for (struct item item; tree_next(&r->hash, &item);) {
+        if (item.field.size > 0) {
+            omap_put(&by_name, item.field, blob_copy(item.value));
+        }
+    }
+    omap_each(item, &by_name) {
+        buf_append_sized(&catalog, blob_bytes(item.value));
+    }
+    enum status status = add_record(r, BACKUP_INDEXES, buf_bytes(&catalog));
+    omap_deinit(&by_name);
+    buf_deinit(&catalog);
+    return status;
+}
+
 static enum status add_users(struct reading *r)
 {
     int64_t version = (int64_t)hash_count(&r->hash);
@@ -110,6 +130,7 @@ enum status rescue_catalog_write(struct shard *metadata,
     buf_init(&r.newest, BUF_UNBOUNDED);
     buf_init(&r.record, BUF_UNBOUNDED);
     enum status s = add_hash(&r, metadata, LIBRARIES_KEY, add_libraries);
+    s = s == STATUS_OK ? add_hash(&r, metadata, INDEXES_KEY, add_indexes) : s;
     s = s == STATUS_OK ? add_hash(&r, metadata, USERS_KEY, add_users) : s;
     s = s == STATUS_OK ? add_hash(&r, metadata, SCRIPTS_KEY, add_scripts) : s;
     buf_deinit(&r.newest);

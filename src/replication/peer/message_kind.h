@@ -58,6 +58,7 @@ enum question_kind {
     QUESTION_SCRUB_BEGIN = 18, /* Is the node ready for this cut_name (LEVEL_SCRUB)? */
     QUESTION_VERIFY = 19,      /* How far are the scrubs? It may bring an order to hurry. */
     QUESTION_BACKLOGS = 20,    /* How far have these groups come with what they must apply? */
+    QUESTION_INDEXES = 21,     /* The indexes may have changed (LEVEL_SEARCH). It gets no answer. */
     QUESTION_COUNT,
 };
 

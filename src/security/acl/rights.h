@@ -44,6 +44,7 @@ enum category {
     CATEGORY_SCRIPTING = 1u << 20,
     CATEGORY_JSON = 1u << 21,
     CATEGORY_BLOOM = 1u << 22,
+    CATEGORY_SEARCH = 1u << 23,
 };
 
 /* All lists are borrowed from the rights. */

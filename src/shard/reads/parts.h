@@ -154,6 +154,18 @@ void shard_forget_copy(struct shard_request *r);
 MUST_CHECK bool shard_start_reader(struct shard *s, struct shard_request *r);
 /* Cancels the task of a request that is about to end. */
 void shard_forget_reader(struct shard_request *r);
+/* Works like shard_try_read for a SEARCH. */
+enum read_step shard_search(struct shard *s,
+                            struct shard_request *r,
+                            const struct shard_command *c,
+                            uint64_t wall_ms);
+/* Returns true if an index is going to answer the SCAN in s->args. */
+bool shard_scan_by_index(struct shard *s,
+                         struct shard_request *r,
+                         const struct shard_command *c,
+                         uint64_t wall_ms);
+/* Cancels the job of a request that is about to end. */
+void shard_forget_search(struct shard_request *r);
 bool shard_has_free_reader(const struct shard *s, const struct shard_request *r);
 /* Queues a read until a reader or a copy has ended, and then calls shard_resume_read. */
 void shard_await_admission(struct shard *s, struct shard_request *r, bool needs_reader);
@@ -168,11 +180,12 @@ static inline bool shard_is_turn_full(const struct shard *s)
     return s->reads->reply_bytes > SHARD_TURN_REPLY_BYTES || s->reads->work > 2 * SHARD_TURN_WORK;
 }
 
-/* Returns true while a fetch, a copy or a task works for the read, or it waits to get one. */
+/* Returns true while a fetch, a copy, a task or an index works for the read, or it waits to get
+ * one. */
 static inline bool shard_read_is_busy(const struct shard_request *r)
 {
     return r->read.fetch != NULL || r->read.copy != NULL || r->read.reader != NULL ||
-           r->read.waiter != NULL;
+           r->read.waiter != NULL || r->read.search != NULL;
 }
 
 /* Accounts for the lookups and the reply size of a completed read. */

@@ -235,6 +235,12 @@ enum read_step shard_try_read(struct shard *s,
     const struct view_local *v = &s->read_view;
     size_t reply_before = r->reply->size;
     ensure_slow(!shard_read_is_busy(r));
+    if (c->command->id == COMMAND_ID_SEARCH) {
+        return shard_search(s, r, c, wall_ms);
+    }
+    if (c->command->id == COMMAND_ID_SCAN && shard_scan_by_index(s, r, c, wall_ms)) {
+        return READ_WAITS_FOR_WORKER;
+    }
     if (r->show_riders != NULL && shard_fetch_early(s, r)) {
         reached("shard: a read waits for the rows of its riders");
         return READ_WAITS_FOR_WORKER;
@@ -727,6 +733,7 @@ void shard_refuse_each(struct list *reads)
         shard_forget_copy(r);
         shard_forget_reader(r);
         shard_forget_waiter(r);
+        shard_forget_search(r);
         r->done(r, SHARD_REFUSED);
     }
 }
@@ -773,7 +780,7 @@ void shard_reads_check(const struct shard *s)
             const struct shard_read *first = &request_of(line->reads.next)->read;
             ensure(!list_is_empty(&line->reads) && first->line == line);
             int workers = (first->fetch != NULL) + (first->copy != NULL) + (first->reader != NULL) +
-                          (first->waiter != NULL);
+                          (first->waiter != NULL) + (first->search != NULL);
             ensure(workers == (i == READ_WAITS_FOR_WORKER ? 1 : 0));
             count++;
         }

@@ -2,6 +2,7 @@
 #ifndef SHARD_READS_READS_H
 #define SHARD_READS_READS_H
 
+#include "model/index/indexes.h"
 #include "shard/shard_keys.h"
 
 /*
@@ -87,5 +88,8 @@ void shard_write_lost(struct buf *reply, const struct command *command, const ch
  * large reply becomes an error, so that values that grew after placement cannot exhaust memory.
  */
 void shard_bound_placed(struct shard *s, struct buf *reply, size_t before);
+
+/* Describes the group to the node's indexes. */
+struct index_group shard_index_group(const struct shard *s);
 
 #endif

@@ -66,6 +66,19 @@ uint64_t shard_expire_key(struct shard *s, uint8_t database, struct bytes key)
                : shard_gather_own(s, COMMAND_ID_EXPIRE_DUE, database, &key, 1);
 }
 
+uint64_t shard_expire_listed(struct shard *s, uint8_t database, struct bytes keys)
+{
+    struct bytes due[SHARD_EXPIRY_KEYS];
+    size_t count = 0;
+    for (struct decoder d = decoder_of(keys); d.rest.size > 0 && count < SHARD_EXPIRY_KEYS;) {
+        due[count] = decode_sized(&d);
+        bool stays = shard_expiry_must_wait(s, database, due[count]) ||
+                     is_kept_for_waiters(s, database, due[count]);
+        count += stays ? 0 : 1;
+    }
+    return count > 0 ? propose(s, database, due, count) : 0;
+}
+
 /* Each EXPIREDUE may purge, so the readers of one hash share one. */
 uint64_t shard_expire_fields(struct shard *s, uint8_t database, struct bytes key)
 {

@@ -56,6 +56,11 @@ enum status shard_scrub_apply(struct shard *s, const struct command_call *call)
         uint64_t head = s->state.scrub.at.part == 0 ? shard_hash_head(s) : 0;
         cuts_freeze(s->options.cuts, &name, s->saved.home, s->state.databases, &s->state.history);
         cuts_complete_for_scrub(s->options.cuts, &name, head);
+        struct index_group group = shard_index_group(s);
+        if (s->state.scrub.at.part == 0 && s->options.indexes != NULL && s->options.group != 0 &&
+            group.is_steady) {
+            indexes_check(s->options.indexes, &group.home);
+        }
     }
     return STATUS_OK;
 }

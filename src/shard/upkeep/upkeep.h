@@ -22,6 +22,9 @@ bool shard_may_have_expired(struct shard *s);
 bool shard_expiry_must_wait(struct shard *s, uint8_t database, struct bytes key);
 /* Returns the number of a new proposal, after which no reader finds this due key. */
 uint64_t shard_expire_key(struct shard *s, uint8_t database, struct bytes key);
+/* Proposes EXPIREDUE for those of some sized keys that need not wait. Returns 0 if there is none.
+ */
+uint64_t shard_expire_listed(struct shard *s, uint8_t database, struct bytes keys);
 /* Returns the number of an unapplied proposal with an EXPIREDUE of this hash. */
 uint64_t shard_expire_fields(struct shard *s, uint8_t database, struct bytes key);
 

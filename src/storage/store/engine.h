@@ -24,8 +24,14 @@ struct store_engine_snapshot;
  */
 struct store_batch {
     struct omap *rows;
-    struct bytes drops; /* pairs: u32 size, from, u32 size, to; little-endian */
+    struct omap *derived; /* further rows, with other keys; may be NULL */
+    struct bytes drops;   /* pairs: u32 size, from, u32 size, to; little-endian */
 };
+
+static inline uint64_t store_batch_bytes(const struct store_batch *batch)
+{
+    return batch->rows->bytes + (batch->derived != NULL ? batch->derived->bytes : 0);
+}
 
 /* A scan over many rows may see only this many bytes of each value, the value's head. */
 #define STORE_HEAD_BYTES 96u

@@ -140,17 +140,25 @@ void store_medium_crash(struct store_medium *m, size_t keep)
     }
 }
 
+static void copy_rows(struct omap *to, struct omap *from)
+{
+    omap_order(from, bytes_of(NULL, 0));
+    omap_each(item, from) {
+        omap_put(to, item.key, item.value != NULL ? blob_ref(item.value) : NULL);
+    }
+}
+
 static enum status medium_append(struct store_medium *m, const struct store_batch *batch)
 {
-    if (m->bytes_max > 0 && store_medium_bytes(m) + batch->rows->bytes > m->bytes_max) {
+    if (m->bytes_max > 0 && store_medium_bytes(m) + store_batch_bytes(batch) > m->bytes_max) {
         return STATUS_IO;
     }
     struct medium_batch *b = mem_alloc_zero(sizeof *b);
     buf_init(&b->drops, BUF_UNBOUNDED);
     buf_append_bytes(&b->drops, batch->drops);
-    omap_order(batch->rows, bytes_of(NULL, 0));
-    omap_each(item, batch->rows) {
-        omap_put(&b->rows, item.key, item.value != NULL ? blob_ref(item.value) : NULL);
+    copy_rows(&b->rows, batch->rows);
+    if (batch->derived != NULL) {
+        copy_rows(&b->rows, batch->derived);
     }
     list_append(&m->pending, &b->link);
     m->pending_count++;
@@ -348,7 +356,7 @@ static void flatten(struct omap *rows)
     }
 }
 
-static void mem_written(struct store_engine *base, const struct store_batch *batch)
+static void take_rows(struct store_engine *base, const struct store_batch *batch)
 {
     struct engine_mem *e = mem_of(base);
     omap_order(batch->rows, bytes_of(NULL, 0));
@@ -362,6 +370,14 @@ static void mem_written(struct store_engine *base, const struct store_batch *bat
     remove_dropped(&e->rows, batch->drops);
     flatten(batch->rows);
     omap_merge(&e->rows, batch->rows);
+}
+
+static void mem_written(struct store_engine *base, const struct store_batch *batch)
+{
+    take_rows(base, batch);
+    if (batch->derived != NULL) {
+        take_rows(base, &(struct store_batch){.rows = batch->derived});
+    }
 }
 
 static enum status mem_sync(struct store_engine *base)

@@ -493,6 +493,23 @@ __attribute__((always_inline)) static inline void warm_cpu_cache(const struct om
     }
 }
 
+static void add_rows(rocksdb_writebatch_t *b, const struct omap *rows)
+{
+    struct omap_item *items = omap_items(rows); /* Sorted rows are written faster. */
+    for (size_t i = 0; i < rows->count; i++) {
+        if (i + ROWS_AHEAD < rows->count) {
+            warm_cpu_cache(&items[i + ROWS_AHEAD]);
+        }
+        yield_after_row(NULL, NULL);
+        if (items[i].value == NULL) {
+            rocksdb_writebatch_delete(b, chars(items[i].key), items[i].key.size);
+        } else {
+            put(b, items[i].key, items[i].value);
+        }
+    }
+    mem_free(items);
+}
+
 static enum status settle_write(struct engine_rocks *e, char *failure)
 {
     enum status status = rocks_settle(e, failure);
@@ -508,7 +525,7 @@ static enum status settle_write(struct engine_rocks *e, char *failure)
  */
 static void flush_if_large(struct engine_rocks *e, const struct store_batch *batch)
 {
-    if (batch->rows->bytes > e->growth.flushed_bytes && rocks_errors(e) == 0) {
+    if (store_batch_bytes(batch) > e->growth.flushed_bytes && rocks_errors(e) == 0) {
         char *ignored = NULL;
         rocksdb_flush(e->db, e->flush, &ignored);
         rocksdb_free(ignored);
@@ -525,19 +542,10 @@ static enum status rocks_write(struct store_engine *base, const struct store_bat
     for (size_t at = 0; store_drops_next(batch->drops, &at, &from, &to);) {
         rocksdb_writebatch_delete_range(b, chars(from), from.size, chars(to), to.size);
     }
-    struct omap_item *items = omap_items(batch->rows); /* Sorted rows are written faster. */
-    for (size_t i = 0; i < batch->rows->count; i++) {
-        if (i + ROWS_AHEAD < batch->rows->count) {
-            warm_cpu_cache(&items[i + ROWS_AHEAD]);
-        }
-        yield_after_row(NULL, NULL);
-        if (items[i].value == NULL) {
-            rocksdb_writebatch_delete(b, chars(items[i].key), items[i].key.size);
-        } else {
-            put(b, items[i].key, items[i].value);
-        }
+    add_rows(b, batch->rows);
+    if (batch->derived != NULL) {
+        add_rows(b, batch->derived);
     }
-    mem_free(items);
     char *failure = NULL;
     rocksdb_write(e->db, e->write, b, &failure);
     rocksdb_writebatch_destroy(b);

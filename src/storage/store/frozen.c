@@ -5,6 +5,7 @@
 /* A cursor reads little at first, because its user may want only one row. */
 #define AHEAD_BYTES_MIN (32u * KIB)
 #define AHEAD_BYTES_MAX (128u * KIB)
+#define AHEAD_GROWTH 8u
 
 /* ---- freezing -------------------------------------------------------------------------------- */
 
@@ -46,7 +47,9 @@ void store_cursor_init(struct store_cursor *c,
                        const struct store *s,
                        const struct store_snapshot *snapshot)
 {
-    *c = (struct store_cursor){.engine = s->engine, .snapshot = snapshot};
+    *c = (struct store_cursor){.engine = s->engine,
+                               .snapshot = snapshot,
+                               .first_bytes = AHEAD_BYTES_MIN};
     buf_init(&c->from, BUF_UNBOUNDED);
     buf_init(&c->to, BUF_UNBOUNDED);
 }
@@ -64,7 +67,7 @@ void store_cursor_seek(struct store_cursor *c)
         omap_seek_at(&c->snapshot->buffered, buf_bytes(&c->from), &c->buffered_at, &c->buffered);
     c->has_stored = false;
     c->is_end = false;
-    c->ahead_bytes = AHEAD_BYTES_MIN;
+    c->ahead_bytes = c->first_bytes;
 }
 
 static enum status read_ahead(struct store_cursor *c)
@@ -75,7 +78,7 @@ static enum status read_ahead(struct store_cursor *c)
                               .series = c->series};
     omap_deinit(&c->rows);
     enum status status = store_scan_on(c->engine, scan, &c->from, &c->rows, &c->is_end);
-    c->ahead_bytes = AHEAD_BYTES_MAX;
+    c->ahead_bytes = MIN(c->ahead_bytes * AHEAD_GROWTH, AHEAD_BYTES_MAX);
     c->stored_at = NULL;
     c->has_stored = omap_next(&c->rows, &c->stored_at, &c->stored);
     return status;
@@ -106,4 +109,27 @@ enum status store_cursor_next(struct store_cursor *c, struct omap_item *out_row)
     }
     *out_row = row;
     return STATUS_OK;
+}
+
+enum status store_snapshot_read(const struct store *s,
+                                const struct store_snapshot *snapshot,
+                                struct bytes key,
+                                struct blob **out_value)
+{
+    struct buf to = buf_empty(BUF_UNBOUNDED);
+    struct omap rows = {0};
+    struct omap_item row = {0};
+    bool is_end = false;
+    ensure(snapshot->buffered.count == 0);
+    memcpy(buf_reserve(&to, key.size + 1), key.data, key.size);
+    to.data[key.size] = 0;
+    struct store_scan scan = {snapshot->frozen,
+                              key,
+                              bytes_of(to.data, key.size + 1),
+                              .bytes_max = 1};
+    enum status status = s->engine->ops->read_range(s->engine, &scan, &rows, &is_end);
+    *out_value = status == STATUS_OK && omap_last(&rows, &row) ? blob_ref(row.value) : NULL;
+    omap_deinit(&rows);
+    buf_deinit(&to);
+    return status == STATUS_OK ? STATUS_OK : STATUS_IO;
 }

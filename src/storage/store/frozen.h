@@ -24,7 +24,8 @@ struct store_cursor {
     /* The user sets these to a part of a frozen range, and then calls store_cursor_seek. */
     struct buf from;
     struct buf to;
-    uint8_t series; /* see store_scan */
+    uint8_t series;       /* see store_scan */
+    uint32_t first_bytes; /* It reads so much after a seek, and then ever more. */
     /* private */
     struct store_engine *engine;
     const struct store_snapshot *snapshot;
@@ -49,6 +50,15 @@ void store_cursor_seek(struct store_cursor *c);
  * and IO if the engine has failed.
  */
 MUST_CHECK enum status store_cursor_next(struct store_cursor *c, struct omap_item *out_row);
+
+/* Looks one row up, and blocks like a cursor. It gives a new reference, or NULL. Returns OK or IO.
+ */
+MUST_CHECK enum status store_snapshot_read(const struct store *s,
+                                           const struct store_snapshot *snapshot,
+                                           struct bytes key,
+                                           struct blob **out_value);
+/* Appends the smallest key after all keys with the prefix `name`, or nothing if none exists. */
+void store_append_end(struct buf *out, struct bytes name);
 
 /* A visit lets a worker use cursors on a snapshot, which may be closed meanwhile. */
 struct store_visit {

@@ -52,6 +52,7 @@ void store_deinit(struct store *s)
     store_queues_deinit(s);
     omap_deinit(&s->active);
     omap_deinit(&s->writing_back);
+    omap_deinit(&s->derived);
     omap_deinit(&s->pinned);
     store_seen_destroy_all(&s->seen);
     row_cache_deinit(&s->cache);
@@ -127,12 +128,19 @@ uint64_t store_waiting_rows(const struct store *s)
                           s->writing_back_parts);
 }
 
+void store_owe(struct store *s, uint64_t bytes)
+{
+    s->owed_bytes += bytes;
+}
+
 bool store_is_pressed(const struct store *s)
 {
     uint64_t waiting = s->active.bytes + s->writing_back.bytes;
     /* Apply must not wait before a write-back is due. */
     uint64_t share = MAX(memory_share(s->env, SHARE_WRITE_BUFFER), 2 * s->options.write_back_bytes);
-    return !s->is_starting && (s->turn_bytes > STORE_TURN_BYTES_MAX ||
+    /* On a full disk no write-back pays the debt, and deletions must still be applied. */
+    bool owes_much = s->owed_bytes >= 2 * (uint64_t)STORE_OWED_BYTES && !store_lacks_space(s);
+    return !s->is_starting && (s->turn_bytes > STORE_TURN_BYTES_MAX || owes_much ||
                                waiting > MIN(share, STORE_WRITE_BUFFER_BYTES_MAX));
 }
 
@@ -416,7 +424,7 @@ bool store_is_cache_full(const struct store *s)
 
 uint64_t store_memory(const struct store *s)
 {
-    return omap_memory(&s->active) + omap_memory(&s->writing_back) + s->cache.bytes;
+    return s->lent_bytes + omap_memory(&s->active) + omap_memory(&s->writing_back) + s->cache.bytes;
 }
 
 uint64_t store_engine_memory(struct store *s)

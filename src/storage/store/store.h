@@ -69,6 +69,23 @@ enum store_priority {
     STORE_PRIORITY_COUNT,
 };
 
+/* A write-back is due after so much store_owe, and applying stops at twice as much. */
+#define STORE_OWED_BYTES MIB
+
+/* This is what a write-back shows to store_options.derive. */
+struct store_derivation {
+    const struct store_snapshot *before; /* the engine without the write-back */
+    const struct omap_item
+        *rows; /* Those of the write-back, sorted. Their references belong to the loop. */
+    size_t count;
+    struct omap *derived; /* takes further rows, which only snapshots and range reads will see */
+};
+
+/* Returns the index of the first row at or behind the key, or the count. */
+size_t store_derivation_seek(const struct store_derivation *d, struct bytes key);
+/* Returns NULL if the write-back does not have this key. */
+const struct omap_item *store_derivation_find(const struct store_derivation *d, struct bytes key);
+
 struct store_options {
     uint64_t write_back_rows;  /* buffered rows that trigger a write-back */
     uint64_t write_back_bytes; /* buffered bytes that trigger a write-back */
@@ -87,6 +104,12 @@ struct store_options {
      * write-back and synced() follows. At most one sync runs at a time.
      */
     void (*write_back_starts)(void *owner, bool is_sync);
+    /*
+     * This optional callback runs right after that one. If it returns true, derive() adds rows to
+     * the same atomic batch. That runs on a worker, unless the engine has no cache.
+     */
+    bool (*will_derive)(void *owner);
+    enum status (*derive)(void *owner, struct store_derivation *d);
     /* While this optional callback returns true, the frozen rows stay out of the engine. */
     bool (*holds_write_back)(void *owner);
     /* This optional callback runs once the write-back is in the engine and thus in new
@@ -132,21 +155,25 @@ struct store {
     uint64_t writing_back_largest; /* size of the largest value in `writing_back` */
     uint64_t active_parts;         /* most rows that one value in `active` consists of */
     uint64_t writing_back_parts;
-    struct buf drops;              /* ranges dropped since the last write-back began */
-    struct buf writing_back_drops; /* drops of `writing_back`; end_turn clears them */
-    struct row_cache cache;        /* empty unless has_cache */
-    struct list seen;              /* struct store_seen: rows read ahead for this turn's seeks */
-    struct omap pinned;            /* rows that a seek returned in this turn */
-    struct buf key;                /* scratch buffer */
-    struct buf needed;             /* key at which the last seek returned NOT_CACHED */
-    uint64_t turn_bytes;           /* value bytes put in this turn */
-    uint64_t turn_read_us;         /* spent on reads from the page cache in this turn */
-    bool has_cache;                /* The engine may return NOT_CACHED. */
-    bool is_starting;              /* Reads may block, as no client is served yet. */
-    bool is_judging;               /* Seeks use only `seen`, to test whether a fetch read enough. */
-    bool is_writing_back;          /* `writing_back` is on its way to the engine. */
-    bool is_sync_write_back;       /* A sync follows the current write-back. */
-    bool is_syncing;               /* set from a sync's write-back until synced() */
+    struct buf drops;                /* ranges dropped since the last write-back began */
+    struct buf writing_back_drops;   /* drops of `writing_back`; end_turn clears them */
+    struct row_cache cache;          /* empty unless has_cache */
+    struct list seen;                /* struct store_seen: rows read ahead for this turn's seeks */
+    struct omap pinned;              /* rows that a seek returned in this turn */
+    struct buf key;                  /* scratch buffer */
+    struct buf needed;               /* key at which the last seek returned NOT_CACHED */
+    struct store_snapshot *deriving; /* is open until derive() has run for the write-back */
+    struct omap derived;
+    uint64_t owed_bytes;     /* for the rows in `active` */
+    uint64_t lent_bytes;     /* of the row cache */
+    uint64_t turn_bytes;     /* value bytes put in this turn */
+    uint64_t turn_read_us;   /* spent on reads from the page cache in this turn */
+    bool has_cache;          /* The engine may return NOT_CACHED. */
+    bool is_starting;        /* Reads may block, as no client is served yet. */
+    bool is_judging;         /* Seeks use only `seen`, to test whether a fetch read enough. */
+    bool is_writing_back;    /* `writing_back` is on its way to the engine. */
+    bool is_sync_write_back; /* A sync follows the current write-back. */
+    bool is_syncing;         /* set from a sync's write-back until synced() */
     bool is_write_back_wanted;
     bool is_rest_wanted;
     bool is_sync_wanted;
@@ -206,6 +233,8 @@ void store_forget_deleted(struct store *s, struct bytes key);
  * writes back between records.
  */
 bool store_is_pressed(const struct store *s);
+/* Says that derive() will have to read about so much for what has just been written. */
+void store_owe(struct store *s, uint64_t bytes);
 /*
  * Returns OK, NOT_FOUND or NOT_CACHED. The blob is borrowed until the next write or the end of the
  * turn; if store_may_miss is false, only until the next write or the end of the current callback.
@@ -383,7 +412,11 @@ void store_stop_fetching(struct store *s);
 /* Returns true while any job of the store is running. */
 bool store_is_busy(const struct store *s);
 bool store_is_cache_full(const struct store *s);
-/* Returns the bytes used by the write buffer and the row cache. */
+/* Returns how much memory the row cache may lend to another cache in all. */
+uint64_t store_cache_to_lend(const struct store *s);
+/* Says how much that other cache has now. */
+void store_lend_cache(struct store *s, uint64_t bytes);
+/* Returns the bytes used by the write buffer and the row cache, with what that has lent. */
 uint64_t store_memory(const struct store *s);
 /* Returns the bytes that the engine uses in addition, for blocks and memtables. */
 uint64_t store_engine_memory(struct store *s);

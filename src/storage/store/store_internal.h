@@ -2,7 +2,7 @@
 #ifndef STORE_STORE_INTERNAL_H
 #define STORE_STORE_INTERNAL_H
 
-#include "storage/store/store.h"
+#include "storage/store/frozen.h"
 
 /*
  * A worker read these engine rows ahead for a seek. They cover the keys from `from` to the last row
@@ -33,8 +33,6 @@ MUST_CHECK enum status store_scan_on(struct store_engine *engine,
                                      bool *out_is_end);
 
 void store_seen_destroy_all(struct list *seen);
-/* Appends the smallest key after all keys with the prefix `name`, or nothing if none exists. */
-void store_append_end(struct buf *out, struct bytes name);
 
 /*
  * Appends the keys of consecutive deletions in the write buffer, starting at `from`. Stops at the

@@ -1,5 +1,6 @@
 /* This file writes the write buffer back to the engine and makes the result durable. */
 #include "base/assert.h"
+#include "base/mem.h"
 #include "storage/store/store_internal.h"
 
 /* Each turn moves this many rows from `writing_back` to the cache, in well under a millisecond. */
@@ -12,12 +13,15 @@
 #define WRITE_BUFFER_PART 4u
 /* They count so many times, because their entries and the engine's batch hold the same bytes. */
 #define WRITE_BUFFER_COPIES 3u
+/* The row cache keeps this part of its memory, whatever it is asked to lend. */
+#define KEPT_CACHE_PART 4u
 /* An operation that failed on a full disk is retried after this delay. */
 #define RETRY_US (200u * 1000u)
 
 static struct store_batch batch_of(struct store *s)
 {
     return (struct store_batch){.rows = &s->writing_back,
+                                .derived = s->derived.count > 0 ? &s->derived : NULL,
                                 .drops = buf_bytes(&s->writing_back_drops)};
 }
 
@@ -26,6 +30,7 @@ static struct store_batch batch_of(struct store *s)
 static bool is_beyond(const struct store *s, uint64_t times)
 {
     return store_rows_of(&s->active) >= times * s->options.write_back_rows ||
+           s->owed_bytes >= times * STORE_OWED_BYTES ||
            (s->options.write_back_bytes > 0 &&
             s->active.bytes >= times * s->options.write_back_bytes);
 }
@@ -39,6 +44,10 @@ static void start_write_back(struct store *s, bool is_sync)
     if (s->options.write_back_starts != NULL) {
         s->options.write_back_starts(s->options.owner, is_sync);
     }
+    if (s->options.will_derive != NULL && s->options.will_derive(s->options.owner)) {
+        s->deriving = store_snapshot_open(s);
+    }
+    s->owed_bytes = 0;
     reached("store: write buffer written back");
     s->is_write_back_wanted = false;
     struct omap emptied = s->writing_back; /* Its hash table is reused. */
@@ -54,20 +63,69 @@ static void start_write_back(struct store *s, bool is_sync)
     s->stats.written_back_rows += s->writing_back.count;
 }
 
+size_t store_derivation_seek(const struct store_derivation *d, struct bytes key)
+{
+    size_t low = 0;
+    for (size_t high = d->count; low < high;) {
+        size_t middle = low + (high - low) / 2;
+        if (bytes_compare(d->rows[middle].key, key) < 0) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
+const struct omap_item *store_derivation_find(const struct store_derivation *d, struct bytes key)
+{
+    size_t at = store_derivation_seek(d, key);
+    return at < d->count && bytes_equal(d->rows[at].key, key) ? &d->rows[at] : NULL;
+}
+
+static enum status derive(struct store *s)
+{
+    struct omap_item *rows = omap_items(&s->writing_back);
+    struct store_derivation d = {s->deriving, rows, s->writing_back.count, &s->derived};
+    enum status status = s->options.derive(s->options.owner, &d);
+    mem_free(rows);
+    return status;
+}
+
+/* A write-back that is tried again keeps the rows that it has derived. */
+static void end_deriving(struct store *s)
+{
+    store_snapshot_close(s, s->deriving);
+    s->deriving = NULL;
+}
+
 static void write_back_run(struct env_work *w)
 {
     struct store *s = container_of(w, struct store, write_back_work);
-    struct store_batch batch = batch_of(s);
-    s->write_back_status = s->engine->ops->write(s->engine, &batch);
+    s->write_back_status = s->deriving != NULL ? derive(s) : STATUS_OK;
+    if (s->write_back_status == STATUS_OK) {
+        struct store_batch batch = batch_of(s);
+        s->write_back_status = s->engine->ops->write(s->engine, &batch);
+    }
 }
 
 static void submit_write_back(struct store *s)
 {
     s->is_write_back_waiting =
         s->options.holds_write_back != NULL && s->options.holds_write_back(s->options.owner);
-    if (!s->is_write_back_waiting) {
-        env_work_submit(s->env, &s->write_back_work);
+    if (s->is_write_back_waiting) {
+        return;
     }
+    /* The mem engine has no locks, so only the loop may read it. */
+    if (!s->has_cache && s->deriving != NULL) {
+        enum status status = derive(s);
+        end_deriving(s);
+        if (status != STATUS_OK) {
+            store_fail(s, "read");
+            return;
+        }
+    }
+    env_work_submit(s->env, &s->write_back_work);
 }
 
 /* The engine has the batch. `writing_back` keeps serving reads until its rows are retired. */
@@ -79,6 +137,7 @@ static void write_back_ends(struct store *s)
         s->engine->ops->written(s->engine, &batch);
     }
     s->stats.write_backs++;
+    omap_deinit(&s->derived);
     if (s->options.written_back != NULL) {
         s->options.written_back(s->options.owner);
     }
@@ -99,6 +158,7 @@ static bool waits_for_space(struct store *s)
 static void write_back_done(struct env_work *w)
 {
     struct store *s = container_of(w, struct store, write_back_work);
+    end_deriving(s);
     if (waits_for_space(s)) {
         return;
     }
@@ -159,6 +219,17 @@ static void retire(struct store *s, uint64_t rows_max)
     }
 }
 
+uint64_t store_cache_to_lend(const struct store *s)
+{
+    uint64_t share = s->options.cache_bytes - s->engine->borrowed_bytes;
+    return share - share / KEPT_CACHE_PART;
+}
+
+void store_lend_cache(struct store *s, uint64_t bytes)
+{
+    s->lent_bytes = bytes;
+}
+
 /* Releases the rows that callers could borrow during this turn. */
 static void end_turn(struct store *s)
 {
@@ -171,6 +242,7 @@ static void end_turn(struct store *s)
         retire(s, is_hurried ? RETIRE_ROWS_HURRIED : RETIRE_ROWS);
     }
     uint64_t share = s->options.cache_bytes - s->engine->borrowed_bytes;
+    share -= MIN(s->lent_bytes, store_cache_to_lend(s));
     share -= MIN(WRITE_BUFFER_COPIES * store_waiting_bytes(s), share / WRITE_BUFFER_PART);
     /* Evicting all at once would stall the loop. */
     s->cache.bytes_max = MAX(share + SHRINK_BYTES, s->cache.bytes_max) - SHRINK_BYTES;
@@ -243,6 +315,7 @@ enum status store_flush_now(struct store *s)
     }
     start_write_back(s, false);
     write_back_run(&s->write_back_work);
+    end_deriving(s);
     s->is_writing_back = waits_for_space(s);
     if (s->write_back_status == STATUS_OK) {
         write_back_ends(s);

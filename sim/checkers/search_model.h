@@ -1,0 +1,80 @@
+/*
+ * The model of the searched keys, and a plain filter over it. Keys come in *families* that share a
+ * slot, so a search must show each family in one of the states that it had while the search ran.
+ */
+#ifndef SIM_CHECKERS_SEARCH_MODEL_H
+#define SIM_CHECKERS_SEARCH_MODEL_H
+
+#include "base/prng.h"
+#include "base/protocol/resp_reply.h"
+
+#define SEARCH_FAMILIES 3u
+#define SEARCH_MEMBERS 5u
+#define SEARCH_NUMBER_END 8u
+#define SEARCH_COLOURS 3u
+#define SEARCH_WORDS 4u
+/* A search that sees more writes than this go by is not judged. */
+#define SEARCH_STATES 64u
+
+struct searched_key {
+    enum {
+        SEARCHED_ABSENT,
+        SEARCHED_DOCUMENT,
+        SEARCHED_OTHER, /* It has another type, or a field that does not fit. */
+    } kind;
+    bool may_expire; /* It may be absent instead. */
+    unsigned revision;
+    unsigned n;       /* Its vector is (n, 0). */
+    unsigned colours; /* a bit for each tag */
+    unsigned words;   /* likewise */
+};
+
+struct searched_family {
+    unsigned name;
+    struct searched_key keys[SEARCH_MEMBERS];
+};
+
+struct searched_state {
+    struct searched_family families[SEARCH_FAMILIES];
+};
+
+enum search_shape {
+    SHAPE_ALL,
+    SHAPE_COLOUR,
+    SHAPE_COLOURS,
+    SHAPE_RANGE,
+    SHAPE_NOT_COLOUR,
+    SHAPE_WORD_IN_RANGE,
+    SHAPE_NEAR,
+    SHAPE_NEAREST,
+    SHAPE_NEAREST_OF_COLOUR,
+    SHAPE_KEYS, /* It is no FT.SEARCH. */
+    SHAPE_COUNT,
+};
+
+struct model_query {
+    enum search_shape shape;
+    unsigned choice; /* of a colour or a word */
+    unsigned low;
+    unsigned high;
+    bool is_sorted; /* by n */
+};
+
+extern const char *const search_colours[SEARCH_COLOURS];
+/* Documents have these words, and queries their stems. */
+extern const char *const search_words[SEARCH_WORDS];
+
+struct model_query model_query_draw(struct prng *p);
+/* Appends the query. Its parameter `v` is the vector (low, 0). */
+void model_query_append(struct buf *out, const struct model_query *q);
+/*
+ * Judges the reply to a query that returns `n` and `revision`. States `first` to `last` of the ring
+ * were possible meanwhile. Returns what is wrong, or NULL.
+ */
+const char *model_query_judge(const struct model_query *q,
+                              struct bytes reply,
+                              const struct searched_state ring[SEARCH_STATES],
+                              uint64_t first,
+                              uint64_t last);
+
+#endif

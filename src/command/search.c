@@ -1,0 +1,62 @@
+/* The table of the FT commands, which routines of the gateway carry out (gateway/search). */
+#include "base/level.h"
+#include "command/command.h"
+
+#define SEARCH_COMMAND(job)                                                                        \
+    .preparation = (job), .handler = command_reply_prepared, .level = LEVEL_SEARCH,                \
+    .section = SECTION_SEARCH, .since = "8.0.0"
+#define ALONE (COMMAND_PREPARED | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI)
+
+const struct command command_table_search[] = {
+    {
+        .name = "ft.create",
+        SEARCH_COMMAND(PREPARE_INDEX_CREATE),
+        .arity = -2,
+        .syntax = "index [ON type] [PREFIX count:int prefix ...] [LANGUAGE language] [STOPWORDS "
+                  "count:int word ...] SCHEMA field ...",
+        .flags = ALONE | COMMAND_WRITE,
+        .complexity = "O(N) in the background, where N is the number of keys",
+        .summary = "Create an index of hashes or JSON documents",
+    },
+    {
+        .name = "ft.search",
+        SEARCH_COMMAND(PREPARE_SEARCH),
+        .arity = -3,
+        .syntax =
+            "index query [NOCONTENT] [VERBATIM] [RETURN count:int field ...] [SORTBY name [ASC | "
+            "DESC]] "
+            "[LIMIT offset:int num:int] [PARAMS nargs:int <param value> ...] [DIALECT dialect:int]",
+        .flags = ALONE | COMMAND_READ,
+        .complexity = "O(N) where N is the number of documents that match the rarest clause",
+        .summary = "Find documents by tag, number, word, place or vector",
+    },
+    {
+        .name = "ft.info",
+        SEARCH_COMMAND(PREPARE_INDEX_INFO),
+        .arity = 2,
+        .syntax = "index",
+        .flags = ALONE | COMMAND_READ,
+        .complexity = "O(1)",
+        .summary = "Describe an index, and how far it is built",
+    },
+    {
+        .name = "ft.dropindex",
+        SEARCH_COMMAND(PREPARE_INDEX_DROP),
+        .arity = -2,
+        .arity_max = 3,
+        .syntax = "index [DD]",
+        .flags = ALONE | COMMAND_WRITE,
+        .also_in = CATEGORY_DANGEROUS,
+        .complexity = "O(1), or with DD O(N) where N is the number of documents",
+        .summary = "Remove an index, and with DD its documents",
+    },
+    {
+        .name = "ft._list",
+        SEARCH_COMMAND(PREPARE_INDEX_LIST),
+        .arity = 1,
+        .flags = ALONE | COMMAND_READ,
+        .complexity = "O(N) where N is the number of indexes",
+        .summary = "List the names of all indexes",
+    },
+    {.name = NULL},
+};

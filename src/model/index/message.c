@@ -1,0 +1,65 @@
+#include "model/index/message.h"
+
+#include "base/limits.h"
+
+void search_order_append(struct buf *out, const struct search_order *order)
+{
+    buf_append_u64(out, order->id);
+    buf_append_u32(out, order->bytes_max);
+    buf_append_bytes(out, order->args);
+}
+
+bool search_order_read(struct bytes bytes, struct search_order *out)
+{
+    struct decoder d = decoder_of(bytes);
+    out->id = decode_u64(&d);
+    out->bytes_max = decode_u32(&d);
+    out->args = d.rest;
+    return !d.has_failed && out->args.size <= LIMIT_SEARCH_BYTES;
+}
+
+void search_answer_append(struct buf *out, const struct search_answer *answer)
+{
+    buf_append_u8(out, (uint8_t)answer->state);
+    buf_append_u16(out, answer->range.first);
+    buf_append_u16(out, answer->range.end);
+    buf_append_u16(out, answer->built_slots);
+    buf_append_u64(out, answer->total);
+    buf_append_u64(out, answer->failed);
+    buf_append_bytes(out, answer->hits);
+}
+
+bool search_answer_read(struct bytes bytes, struct search_answer *out)
+{
+    struct decoder d = decoder_of(bytes);
+    uint8_t state = decode_u8(&d);
+    out->state = state < SEARCH_STATE_COUNT ? state : SEARCH_UNKNOWN;
+    out->range.first = decode_u16(&d);
+    out->range.end = decode_u16(&d);
+    out->built_slots = decode_u16(&d);
+    out->total = decode_u64(&d);
+    out->failed = decode_u64(&d);
+    out->hits = d.rest;
+    return !d.has_failed && state < SEARCH_STATE_COUNT && out->range.first < out->range.end;
+}
+
+void search_hit_append(struct buf *out, const struct search_hit *hit)
+{
+    buf_append_sized(out, hit->rank);
+    buf_append_sized(out, hit->order);
+    buf_append_sized(out, hit->key);
+    buf_append_u32(out, hit->pairs);
+    buf_append_sized(out, hit->content);
+}
+
+bool search_hit_take(struct bytes *inout_hits, struct search_hit *out)
+{
+    struct decoder d = decoder_of(*inout_hits);
+    out->rank = decode_sized(&d);
+    out->order = decode_sized(&d);
+    out->key = decode_sized(&d);
+    out->pairs = decode_u32(&d);
+    out->content = decode_sized(&d);
+    *inout_hits = d.rest;
+    return !d.has_failed;
+}

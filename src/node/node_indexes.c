@@ -1,0 +1,50 @@
+/* This file connects the indexes (model/index) to the store, the groups and the disk. */
+#include "node/node_internal.h"
+
+static void list_groups(void *owner, struct buf *out)
+{
+    const struct node *node = owner;
+    group_set_each(g, &node->held) {
+        shard_list_for_indexes(node->groups[g].shard, out);
+    }
+}
+
+enum status node_open_indexes(struct node *node, struct error *error)
+{
+    struct indexes_options options = {node->env,
+                                      &node->store,
+                                      &node->stats,
+                                      node->options.step_work > 0 ? node->options.step_work
+                                                                  : WORK_STEP,
+                                      list_groups,
+                                      node};
+    enum status s = indexes_open(&options, &node->indexes);
+    return s == STATUS_OK
+               ? s
+               : node_add_hint(
+                     node,
+                     error_set(error, s, "%s: the indexes cannot be read", node->store_dir),
+                     error);
+}
+
+bool node_will_derive(void *owner)
+{
+    return indexes_will_derive(((struct node *)owner)->indexes);
+}
+
+enum status node_derive(void *owner, struct store_derivation *d)
+{
+    return indexes_derive(((struct node *)owner)->indexes, d);
+}
+
+void node_indexes_flush(struct node *node)
+{
+    if (indexes_are_any(node->indexes)) {
+        search_flush(&node->services.search);
+        indexes_flush(node->indexes,
+                      disk_has_spare(&node->disk) && node->cluster.state == NODE_STATE_RUNNING);
+        node->cluster.indexes_lacking = 1000 - indexes_built_per_mille(node->indexes);
+    } else {
+        node->cluster.indexes_lacking = 0;
+    }
+}
