@@ -133,7 +133,7 @@ def test_each_library_of_the_build_is_named_even_without_bash() -> None:
     wanted = [
         f"  {name} {MODULES[name]}".rstrip() for name in {*MODULES} - {"threads", "libcrypto"}
     ]
-    check_says(said, "bash", "glibc", "libbsd", "make dist", *wanted)
+    check_says(said, "bash", "glibc", "libbsd", "libstemmer", "make dist", *wanted)
 
 
 def test_a_wrong_platform_installs_nothing() -> None:
