@@ -18,7 +18,7 @@ NUMBERED = re.compile(r"-(?<=[A-Z]-)[1-9]|G[1-9]")
 VERB_SECTION = re.compile(r"(?ms)^## ([a-z]+)$(.*?)(?=^## |\Z)")
 OPTION = re.compile(r"--(?<![\w-]--)[a-z]\w*(?:-\w+)*(?![\w-])")
 CAPITALS = r"[A-Z][A-Z_-]*[A-Z](?![\w-])"
-ADVICE = re.compile(rf"(?i:[;:.,] (?:see|use|try|run|send)) ({CAPITALS})")
+ADVICE = re.compile(rf"(?i:[;:.,] (?:see|use|try|run|send)) ({CAPITALS}(?:\.{CAPITALS})?)")
 # A word after a bracket is an optional argument.
 TWO_WORDS = re.compile(rf"(?<![\w\[])({CAPITALS}) (?=({CAPITALS}))")
 FIRST_CELL = re.compile(r"(?m)^\|([^|]*)")
@@ -41,6 +41,8 @@ FOREIGN_TEXTS = {
     "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.",
     # This one names options of DELEX.
     "ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE",
+    # This one names an option of FT.SEARCH.
+    "results are not scored by relevance; use SORTBY",
 }
 
 

@@ -19,6 +19,8 @@ INEXACT = re.compile(
 # These files may call them, for these reasons.
 INEXACT_USERS = {
     "src/command/geo/area.c": "only one node computes a distance, and the others get its result",
+    "src/model/data/geo_point.c": "it measures for that file and for searches of an index",
+    "src/model/index/plan.c": "a search of an index is never logged",
     "src/program/verbs/ring_svg.c": "it draws a picture",
 }
 # A call of one of these changes what the next returns. In sim, their callers count as well.
