@@ -91,25 +91,36 @@
 #define LIMIT_BLOOM_PARTS 512u
 /* Limits the bits that one command tests in a Bloom filter. */
 #define LIMIT_BLOOM_PROBES 8388608u
-/* Limits the indexes of a cluster, the arguments of one FT.CREATE, and those of all together. */
+/* Limits the indexes of a cluster. */
 #define LIMIT_INDEXES 1024u
+/* Limits the arguments of one FT.CREATE. */
 #define LIMIT_INDEX_DEFINITION_BYTES (64u * KIB)
+/* Limits the definitions of all indexes together. */
 #define LIMIT_INDEXES_BYTES (4u * MIB)
-/* Limits the parts of one index. */
+/* Limits the prefixes of one index. */
 #define LIMIT_INDEX_PREFIXES 64u
+/* Limits the fields of one index. */
 #define LIMIT_INDEX_FIELDS 1024u
+/* Limits the TEXT fields of one index. */
 #define LIMIT_INDEX_TEXT_FIELDS 64u
+/* Limits the dimensions of a vector. */
 #define LIMIT_VECTOR_DIMENSIONS 32768u
-/* Limits the words, stems, tags and numbers that an index takes from one document, and their size.
+/*
+ * Limits the words, stems, tags and numbers that an index takes from one document. A document with
+ * more is stored, but left out of the index.
  */
 #define LIMIT_EXTRACT_VALUES 262144u
+/* Limits the size of what an index takes from one document. A larger one is left out of it. */
 #define LIMIT_EXTRACT_BYTES (8u * MIB)
+/* Limits the number of those values times the size of the key, which each posting repeats. */
+#define LIMIT_POSTED_KEY_BYTES (32u * MIB)
 /* Limits the arguments of FT.SEARCH. */
 #define LIMIT_SEARCH_BYTES MIB
-/* Limits how deeply the clauses of a query nest, and their number. */
+/* Limits how deeply the clauses of a query nest. */
 #define LIMIT_QUERY_DEPTH 128u
+/* Limits the clauses of a query. A parameter counts once more for each 128 bytes, at each use. */
 #define LIMIT_QUERY_CLAUSES 8192u
-/* Limits the offset and the count of a search together, and the K of KNN. */
+/* Limits the offset and the count of a search together. So it limits a KNN that is sorted anew. */
 #define LIMIT_SEARCH_HITS 100000u
 /* Limits the text of a score or another floating-point number. */
 #define LIMIT_FLOAT_BYTES (5u * KIB - 1u)
