@@ -24,7 +24,7 @@ static const struct foreign table[] = {
     {"loadmodule", .is_refused = true,
      .harmless = "*redisbloom.so* *redisearch.so* *rejson.so* *redistimeseries.so* *libjson.so* "
                  "*libsearch.so* *libvalkey_bloom.so*",
-     .reason = "no module is loaded; JSON and Bloom filters are built in"},
+     .reason = "no module is loaded; JSON, Bloom filters and search are built in"},
     {"sentinel", .is_refused = true,
      .reason = "every node answers as a Sentinel by itself; see sentinel-masters and "
                "listen-sentinel"},

@@ -195,6 +195,8 @@ static void survey_item(struct traversal *p, const struct rdb_item *item)
     p->is_odd |= item->is_odd;
     if (item->kind == RDB_ITEM_LIBRARY) {
         survey_add_library(p->survey, p->dump->name, item->text);
+    } else if (item->kind == RDB_ITEM_INDEXES) {
+        target_note(p->target, "%s: " IMPORT_INDEXES_NOTE, p->dump->name);
     } else if (item->kind == RDB_ITEM_OTHER) {
         survey_list(p->survey, p->dump->name, item->obstacle);
     } else if (item->obstacle != NULL) {

@@ -250,6 +250,10 @@ static void write_records(struct exporter *e)
         e->read_bytes += backup_chain_encoded(e->config->chain).size;
         if (r.kind == BACKUP_LIBRARIES) {
             write_libraries(e, r.bytes);
+        } else if (r.kind == BACKUP_INDEXES) {
+            for (struct decoder d = decoder_of(r.bytes); decode_sized(&d).size > 0;) {
+                e->report.indexes++;
+            }
         } else if (r.kind == BACKUP_OBJECT && r.key.database < LIMIT_DATABASES) {
             write_object(e, &r, read_before);
         }

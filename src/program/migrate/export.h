@@ -43,6 +43,7 @@ struct export_report {
     uint64_t expired_keys; /* They had expired at the time of the backup, and are left out. */
     uint64_t expiring_fields;
     uint64_t libraries;
+    uint64_t indexes;              /* Their definitions are left out. */
     uint64_t strings_of_two_forms; /* Each server reads only one form of these. */
 };
 

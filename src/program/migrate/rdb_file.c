@@ -23,6 +23,8 @@
 #define PROGRESS_BYTES ((uint64_t)4 * MIB)
 /* `redis-cli --rdb -` leaves the mark that ends a diskless transfer. */
 #define END_MARK_BYTES 40u
+/* The module's id takes 9, the moment of loading and a count 2 each, and the end 1. */
+#define EMPTY_AUX_BYTES 14u
 #define TYPE_ARRAY 28u
 #define AOF_ADVICE "start Redis on it, and import the dump that SAVE writes"
 
@@ -392,6 +394,19 @@ static bool give_other(struct rdb_item *item, const char *obstacle)
     return true;
 }
 
+/* Redis' search may write its two tables even if they are empty. */
+static bool take_module_aux(struct rdb_file *f, struct rdb_item *item)
+{
+    size_t before = f->in.left.rest.size;
+    const char *obstacle = skip_module(f, "settings or indexes");
+    bool is_empty = before - f->in.left.rest.size <= EMPTY_AUX_BYTES;
+    if (strstr(obstacle, "(ft_index0)") != NULL) {
+        item->kind = is_empty ? item->kind : RDB_ITEM_INDEXES;
+        return !is_empty;
+    }
+    return !(is_empty && strstr(obstacle, "(scdtype00)") != NULL) && give_other(item, obstacle);
+}
+
 static bool take_aux(struct rdb_file *f, struct rdb_item *item)
 {
     struct bytes name = take_string(f, &f->key);
@@ -489,7 +504,7 @@ static bool take_part(struct rdb_file *f, struct rdb_item *item)
     case RDB_OPCODE_EARLY_LIBRARY:
         return take_early_library(f, item);
     case RDB_OPCODE_MODULE_AUX:
-        return give_other(item, skip_module(f, "settings or indexes"));
+        return take_module_aux(f, item);
     case RDB_OPCODE_AUX:
         return take_aux(f, item);
     case RDB_OPCODE_EXPIRY_MS:

@@ -12,7 +12,8 @@
 enum rdb_item_kind {
     RDB_ITEM_KEY,
     RDB_ITEM_LIBRARY,
-    RDB_ITEM_OTHER, /* It has nothing but an obstacle. */
+    RDB_ITEM_INDEXES, /* the definitions of Redis' search, which are not read */
+    RDB_ITEM_OTHER,   /* It has nothing but an obstacle. */
 };
 
 /* An item is borrowed until the next one is read. */

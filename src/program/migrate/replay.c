@@ -23,6 +23,7 @@ enum action {
     ACTION_WRITE,
     ACTION_IGNORE,
     ACTION_SELECT,
+    ACTION_NOTE_INDEX,
     ACTION_MULTI,
     ACTION_EXEC,
     ACTION_TRIM,
@@ -54,6 +55,10 @@ static const struct {
     /* These two are about XADD IDMP, whose records RESTORE drops too. */
     {"xcfgset", ACTION_IGNORE},
     {"xidmprecord", ACTION_IGNORE},
+    /* Redis' search sends these for FT.CREATE, ALTER and DROPINDEX, and DEL for the keys of DD. */
+    {"ft._createifnx", ACTION_NOTE_INDEX},
+    {"ft._alterifnx", ACTION_NOTE_INDEX},
+    {"ft._dropindexifx", ACTION_IGNORE},
     {"xadd", ACTION_TRIM},
     {"xtrim", ACTION_TRIM},
     {"xnack", ACTION_RELEASE},
@@ -177,6 +182,9 @@ static bool read_command(struct replay *r, struct bytes stream)
     r->action = action_of(r->args[0]);
     if (is_write(r->action)) {
         r->action = judge_write(r, r->action);
+    } else if (r->action == ACTION_NOTE_INDEX) {
+        target_note(r->target, "%s: " IMPORT_INDEXES_NOTE, master_address(r->master));
+        r->action = ACTION_IGNORE;
     }
     return true;
 }

@@ -34,6 +34,10 @@ struct checkpoint {
     bool is_receiving[IMPORT_MASTERS_MAX]; /* Its run may have more of that master to store. */
 };
 
+#define IMPORT_INDEXES_NOTE                                                                        \
+    "the definitions of search indexes are left out; create them anew with FT.CREATE. For "        \
+    "redis-om, first delete its keys *:index:hash"
+
 struct target {
     const struct import_options *options;
     struct client_link *link;

@@ -132,6 +132,7 @@ static void print_report(const struct job *j, const struct export_report *r)
     print_count("marks of FENCEMIN", sum->counts.keys[DATABASE_MARKS]);
     print_count("znodes", sum->counts.znodes);
     print_count("scripts of SCRIPT LOAD", sum->counts.records[BACKUP_SCRIPT]);
+    print_count("definitions of search indexes", r->indexes);
     if (sum->counts.records[BACKUP_USERS] > 0) {
         printf("left out: users and their passwords\n");
     }

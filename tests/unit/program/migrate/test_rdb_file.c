@@ -48,6 +48,16 @@ TEST(opcodes)
     check_reads(LITERAL("VALKEY080\xf3\1j\1\0\x60\0" KEY "\0\1a\1v" END), "the key] 0:a@0 good");
 }
 
+#define INDEXES "\xf7\x81\x7e\xdf\xe2\x9d\xd7\xb1\xd0\x18\2\1"
+#define DICTIONARIES "\xf7\x81\xb1\xc7\x6d\xca\x97\xb4\xd0\x01\2\1"
+
+TEST(indexes_of_redis_are_no_obstacle)
+{
+    check_reads(LITERAL("REDIS0012" INDEXES "\2\1\5\2ix\0" KEY END), "0:-@0 0:k@0 good");
+    check_reads(LITERAL("REDIS0012" KEY INDEXES "\2\0\0" DICTIONARIES "\2\0\0" END), "0:k@0 good");
+    check_reads(LITERAL("REDIS0012" DICTIONARIES "\2\1\5\2ix\0" END), "(scdtype00)] good");
+}
+
 TEST(data_of_modules_is_listed_and_passed)
 {
     check_reads(LITERAL("REDIS0009\7\1m" MODULE KEY END), "of a module (ABCDEFGHI)] 0:k@0 good");
