@@ -204,6 +204,19 @@ static void give_way(struct cluster *c, uint32_t group)
     }
 }
 
+/* All nodes build a new index at the same time, and then none has a reason to wait (INDEX-5). */
+static bool lacks_indexes_alone(const struct cluster *c,
+                                const struct leadership_voter *others,
+                                unsigned count)
+{
+    for (unsigned i = 0; c->indexes_lacking > 0 && i < count; i++) {
+        if (others[i].is_able && !is_unready(c, replica_node(others[i].id))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Returns true if this node has just been found to lead the group. */
 static bool check_group(struct cluster *c, uint32_t group, enum disk_health own)
 {
@@ -216,7 +229,8 @@ static bool check_group(struct cluster *c, uint32_t group, enum disk_health own)
     /* Every majority then has a better placed voter, so no election waits for a dead one (NEAR-3).
      */
     bool stands_back = c->seats[group].is_outranked_by_most && cluster_is_outranked(c, group);
-    stands_back = stands_back || shard_is_behind_barrier(c->groups[group].shard);
+    stands_back = stands_back || shard_is_behind_barrier(c->groups[group].shard) ||
+                  lacks_indexes_alone(c, others, count);
     replica_set_yielding(r,
                          is_stopping || stands_back || leadership_should_yield(own, others, count));
     uint64_t *since_ms = &c->seats[group].leads_since_ms;

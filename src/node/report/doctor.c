@@ -135,6 +135,7 @@ static void note_clients(struct node *node, struct health *h)
     h->figures[HEALTH_ERRORS] = node->stats.commands_failed;
     h->figures[HEALTH_REQUEST_RATE] = rates_per_second(&node->rates, RATE_KEYED_REQUESTS);
     h->figures[HEALTH_CROSSING_RATE] = rates_per_second(&node->rates, RATE_CROSSING_REQUESTS);
+    h->figures[HEALTH_INDEXES_LACKING] = node->cluster.indexes_lacking;
     h->figures[HEALTH_CACHE_BYTES] = node->options.config.cache_memory;
     if (store_is_cache_full(&node->store)) {
         h->figures[HEALTH_FETCH_RATE] = rates_per_second(&node->rates, RATE_FETCHES);

@@ -94,6 +94,7 @@ check_fn check_hot_key, check_cross_group, check_old_transaction, check_idle_cor
 check_fn check_replicas_differ, check_replica_replaced, check_store_damaged, check_scrub_overdue;
 void summarize_scrub(const struct checkup *c, struct buf *out);
 /* checks_servers.c */
+check_fn check_indexes_building;
 check_fn check_restarts, check_nodes_withheld, check_small_node, check_small_non_voter;
 check_fn check_small_cache;
 /* checks_zones.c */

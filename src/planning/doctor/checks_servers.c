@@ -94,3 +94,13 @@ void check_small_cache(const struct exam *e, struct finding *f)
         }
     }
 }
+
+void check_indexes_building(const struct exam *e, struct finding *f)
+{
+    exam_each(n, e) {
+        uint64_t lacking = MIN(exam_figure(e, n, HEALTH_INDEXES_LACKING), 1000);
+        if (lacking > 0) {
+            finding_add(f, n, "has built %" PRIu64 " %% of its indexes", (1000 - lacking) / 10);
+        }
+    }
+}

@@ -123,7 +123,8 @@ enum health_figure {
     HEALTH_SCRUB_DISPUTED_GROUP,
     HEALTH_IS_STORE_DAMAGED,
     HEALTH_CACHE_BYTES,
-    HEALTH_FETCH_RATE, /* rows a second that the cache lacks; 0 unless that is full */
+    HEALTH_FETCH_RATE,      /* rows a second that the cache lacks; 0 unless that is full */
+    HEALTH_INDEXES_LACKING, /* how many thousandths of its indexes it has not built */
     HEALTH_FIGURE_COUNT
 };
 
