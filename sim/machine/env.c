@@ -423,7 +423,8 @@ static void log_line(struct env *env, enum env_level level, const char *line)
     if (is_new_level_written(e, line) && !may_level_rise(e)) {
         world_fail(e->world, "%s stores a level that another node has never had", e->name);
     }
-    if (level == ENV_LEVEL_ERROR && !is_explained(e)) {
+    bool is_finding = e->has_had_altered_row && strstr(line, "index_damaged") == line;
+    if (level == ENV_LEVEL_ERROR && !is_explained(e) && !is_finding) {
         world_fail(e->world, "%s logged an error: %s", e->name, line);
     }
 }

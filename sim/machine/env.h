@@ -170,6 +170,7 @@ struct sim_env {
     bool is_wiped;
     bool has_refused;             /* the node refused to start and is down for good */
     bool is_rotten;               /* the disk is damaged; cleared by a rebuild */
+    bool has_had_altered_row;     /* so an index may rightly be found to differ from its keys */
     bool has_rotten_rows;         /* rows are damaged, so the simulator must not read them */
     bool loses_rows;              /* store snapshots silently omit rows, until a rebuild */
     bool is_waiting_for_operator; /* the node has asked to be rebuilt */

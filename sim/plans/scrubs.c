@@ -61,7 +61,7 @@ static void heal_altered_replica(struct run *r)
     world_trace(&r->world, "%s: a row of group %" PRIu32 " is altered", e->name, group);
     r->altered = (struct altered_replica){id, group, e->index};
     r->watch.are_terms_fixed = false;
-    e->has_rotten_rows = true;
+    e->has_rotten_rows = e->has_had_altered_row = true;
     run_expect(r, is_replaced, HEAL_PATIENCE_US, "no scrub finds an altered row");
     e->has_rotten_rows = had_rotten_rows;
     run_expect(r, is_refilled, HEAL_PATIENCE_US, "an outvoted replica is not filled anew");

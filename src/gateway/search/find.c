@@ -1,6 +1,11 @@
 /* This file carries out FT.SEARCH. */
 #include "gateway/search/internal.h"
 
+/* A page that begins so late is found first, and its contents are asked for afterwards. */
+#define DEEP_OFFSET 32u
+#define MARGIN_FIRST 4u
+#define MARGIN_GROWTH 4u
+
 /* The nearest have been chosen by their ranks, and now get the order of SORTBY. */
 static bool sort_again(struct routine *routine, struct omap *hits)
 {
@@ -84,6 +89,74 @@ static void write_reply(struct routine *routine,
     }
 }
 
+/* Returns true if all hits of the page have their contents. */
+static bool is_page_whole(const struct search_request *r, const struct omap *hits)
+{
+    struct search_hit hit;
+    uint64_t at = 0;
+    omap_each(item, hits) {
+        struct bytes encoded = blob_bytes(item.value);
+        if (at++ >= r->offset && search_hit_take(&encoded, &hit) &&
+            hit.pairs == SEARCH_NO_CONTENT) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/*
+ * Each round is a whole search. Writes may have moved the page since the round before, so the
+ * contents are asked for with a margin, which grows until it has all hits.
+ */
+static bool gather_deep_page(struct routine *routine,
+                             const struct search_request *r,
+                             struct gathering *g)
+{
+    struct buf from = buf_empty(BUF_UNBOUNDED);
+    g->contents_max = 0;
+    bool is_good = search_gather(routine, g);
+    for (uint64_t margin = MARGIN_FIRST; is_good && !is_page_whole(r, &g->hits);
+         margin *= MARGIN_GROWTH) {
+        uint64_t at = 0;
+        buf_clear(&from, SIZE_MAX);
+        omap_each(item, &g->hits) {
+            if (at++ + margin == r->offset) {
+                buf_append_bytes(&from, item.key);
+            }
+        }
+        g->contents_from = buf_bytes(&from);
+        g->contents_max = (uint32_t)MIN(r->count + 2 * margin, LIMIT_SEARCH_HITS);
+        is_good = view_spend(&routine->view, at * WORK_SEEK) && search_gather(routine, g);
+    }
+    buf_deinit(&from);
+    return is_good;
+}
+
+static bool gather_page(struct routine *routine,
+                        const struct search_request *r,
+                        struct gathering *g)
+{
+    if (search_request_sorts_twice(r)) {
+        return search_gather(routine, g) && sort_again(routine, &g->hits);
+    }
+    return r->has_content && r->offset >= DEEP_OFFSET ? gather_deep_page(routine, r, g)
+                                                      : search_gather(routine, g);
+}
+
+static bool has_all_wanted(struct routine *routine,
+                           const struct search_request *r,
+                           const struct gathering *g)
+{
+    if (MIN(search_request_hits_wanted(r), g->total) > LIMIT_SEARCH_HITS) {
+        resp_write_errorf(&routine->out,
+                          "ERR LIMIT and KNN may reach at most %u results; narrow the query by a "
+                          "range of a field",
+                          LIMIT_SEARCH_HITS);
+        return false;
+    }
+    return true;
+}
+
 static void search_in(struct routine *routine, const struct schema *schema, struct bytes args)
 {
     struct error error = {.code = STATUS_OK};
@@ -91,11 +164,10 @@ static void search_in(struct routine *routine, const struct schema *schema, stru
     search_request_parse(&r,
                          schema,
                          (struct search_args){routine->args + 2, routine->arg_count - 2, &error});
-    struct gathering g = {schema, args, search_request_hits_max(&r), .total = 0};
+    struct gathering g = {schema, args, search_request_hits_max(&r), UINT32_MAX, .total = 0};
     if (error.code != STATUS_OK) {
         (void)routine_fail(routine, error.text);
-    } else if (search_gather(routine, &g) &&
-               (!search_request_sorts_twice(&r) || sort_again(routine, &g.hits))) {
+    } else if (gather_page(routine, &r, &g) && has_all_wanted(routine, &r, &g)) {
         write_reply(routine, &r, &g);
     }
     omap_deinit(&g.hits);

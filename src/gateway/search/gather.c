@@ -73,10 +73,20 @@ static bool take_answer(struct routine *routine, struct group_answer answer, voi
 static bool ask_once(struct routine *routine, struct gathering *g)
 {
     struct buf order = buf_empty(BUF_UNBOUNDED);
-    search_order_append(&order, &(struct search_order){g->schema->id, bytes_max(routine), g->args});
+    search_order_append(&order,
+                        &(struct search_order){g->schema->id,
+                                               bytes_max(routine),
+                                               g->contents_max,
+                                               g->contents_from,
+                                               g->args});
     struct call_request request = {1, COMMAND_ID_SEARCH, .args = {buf_bytes(&order)}};
     omap_deinit(&g->hits);
-    *g = (struct gathering){g->schema, g->args, g->hits_max, .total = 0};
+    *g = (struct gathering){g->schema,
+                            g->args,
+                            g->hits_max,
+                            g->contents_max,
+                            g->contents_from,
+                            .total = 0};
     bool is_good = routine_ask_each_group(routine, &request, take_answer, g);
     buf_deinit(&order);
     return is_good;

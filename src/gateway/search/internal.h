@@ -23,6 +23,8 @@ struct gathering {
     const struct schema *schema;
     struct bytes args; /* as in struct search_order */
     uint64_t hits_max;
+    uint32_t contents_max; /* These two are as in struct search_order. */
+    struct bytes contents_from;
     /* These are the result. */
     struct omap hits; /* rank and key → the encoded hit */
     uint64_t total;

@@ -8,9 +8,12 @@
 
 /* Reading one key's extract and vectors takes about as long as measuring so many cached vectors. */
 #define LOOKUP_VECTORS 32u
+/* A shorter extract has so few terms that it may be read for each of them. */
+#define LONG_EXTRACT_BYTES 512u
 
 struct finding {
     struct index_job *job;
+    struct search_order order;
     struct search_request request;
     struct query_ruler ruler;
     struct bytes key;              /* of the candidate */
@@ -22,6 +25,7 @@ struct finding {
     uint64_t hits_max;
     float worst; /* the distance of the last hit, once there are hits_max */
     uint64_t total;
+    struct omap judged; /* keys with a long extract, of which a second posting has come */
     struct buf name;
     bool goes_on;
 };
@@ -173,10 +177,15 @@ static void take_posting(struct finding *f, struct bytes ranges, struct omap_ite
     struct index_job *job = f->job;
     struct bytes term = bytes_of(row.key.data + INDEX_ROW_PREFIX_BYTES,
                                  row.key.size - INDEX_ROW_PREFIX_BYTES - f->key.size);
+    if (omap_has(&f->judged, f->key)) {
+        return;
+    }
     struct blob *stored = index_read_extract(&job->reader, job->number, f->key);
     struct extract e = extract_of(stored != NULL ? blob_bytes(stored) : (struct bytes){0});
     if (plan_is_first_term(job->schema, ranges, e.values, term)) {
         consider(f, e);
+    } else if (e.values.size >= LONG_EXTRACT_BYTES && f->judged.bytes < job->question.bytes_max) {
+        omap_put(&f->judged, f->key, NULL);
     }
     blob_unref(stored);
 }
@@ -299,7 +308,10 @@ static void append_hit(struct finding *f, struct omap_item item, struct buf *con
             kept.distance);
         blob_unref(stored);
     }
-    if (f->request.has_content) {
+    if (f->order.contents_max == 0 || bytes_compare(item.key, f->order.contents_from) < 0) {
+        hit.pairs = SEARCH_NO_CONTENT;
+    } else if (f->request.has_content) {
+        f->order.contents_max--;
         struct search_result result = {&job->reader.view, hit.key, .distance = kept.distance};
         struct blob *row = read_visible(job, hit.key, &result.object);
         if (row == NULL) {
@@ -324,14 +336,14 @@ void job_search(struct index_job *job)
 {
     struct error error = {.code = STATUS_OK};
     struct finding f = {job,
-                        .ruler.distance = distance_of,
+                        .ruler = {distance_of, &job->is_cancelled},
                         .name = buf_empty(BUF_UNBOUNDED),
                         .goes_on = true};
     struct buf content = buf_empty(BUF_UNBOUNDED);
     struct buf args;
-    search_request_parse(&f.request,
-                         job->schema,
-                         search_args_decode(job->question.text, &args, &error));
+    bool is_read = search_order_read(job->question.text, &f.order);
+    ensure(is_read);
+    search_request_parse(&f.request, job->schema, search_args_decode(f.order.args, &args, &error));
     f.hits_max = search_request_hits_max(&f.request);
     f.worst = f.hits_max > 0 ? INFINITY : -INFINITY;
     if (error.code == STATUS_OK) {
@@ -353,6 +365,7 @@ void job_search(struct index_job *job)
     }
     search_request_deinit(&f.request);
     omap_deinit(&f.hits);
+    omap_deinit(&f.judged);
     buf_deinit(&f.name);
     buf_deinit(&content);
     buf_deinit(&args);

@@ -179,7 +179,7 @@ static uint64_t list_groups(struct indexes *ix, struct buf *out)
 
 static bool is_time_to_tidy(const struct indexes *ix)
 {
-    return ix->tidy_us != 0 && env_now_us(ix->options.env) >= ix->tidy_us;
+    return ix->tidy_us != 0 && ix->now_us >= ix->tidy_us;
 }
 
 /* Partitions go in the write-back that drops their keyspace, so none outlives it (INDEX-3). */
@@ -187,7 +187,7 @@ static void place(struct indexes *ix)
 {
     uint64_t groups = list_groups(ix, &ix->groups);
     if (groups != ix->placed_for) {
-        ix->tidy_us = env_now_us(ix->options.env) + TIDY_AFTER_US;
+        ix->tidy_us = ix->now_us + TIDY_AFTER_US;
     }
     bool tidies = is_time_to_tidy(ix);
     if (ix->must_place || groups != ix->placed_for || tidies) {
@@ -267,6 +267,7 @@ void indexes_flush(struct indexes *ix, bool may_build)
     if (!indexes_are_any(ix) || ix->is_stopped) {
         return;
     }
+    ix->now_us = env_now_us(ix->options.env);
     if (store_lacks_space(store)) {
         jobs_give_up_waiting(ix);
         return;

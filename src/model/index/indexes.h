@@ -67,7 +67,7 @@ uint64_t indexes_find_listing(const struct indexes *ix,
 /* ---- jobs ------------------------------------------------------------------------------------ */
 
 enum index_work {
-    INDEX_SEARCH,   /* `text` is search_order.args, and the result a search_answer. */
+    INDEX_SEARCH,   /* `text` is a sound search_order, and the result a search_answer. */
     INDEX_DESCRIBE, /* The result is a search_answer. */
     INDEX_LIST,     /* `text` is a pattern, and the result has its keys as bulk strings. */
     INDEX_CHECK,

@@ -6,10 +6,15 @@
 #include "base/status.h"
 #include "model/data/slot.h"
 
+#define SEARCH_NO_CONTENT UINT32_MAX
+
 struct search_order {
     uint64_t id;        /* of the index */
     uint32_t bytes_max; /* of the answer */
-    struct bytes args;  /* from the query on, as search_args_append writes them; none for FT.INFO */
+    /* Only so many hits get their contents, from this rank and key on. */
+    uint32_t contents_max;
+    struct bytes contents_from;
+    struct bytes args; /* from the query on, as search_args_append writes them; none for FT.INFO */
 };
 
 /* These numbers are sent, so only append to them. */
@@ -35,7 +40,7 @@ struct search_hit {
     struct bytes rank;
     struct bytes order; /* is empty unless the request sorts twice */
     struct bytes key;
-    uint32_t pairs;
+    uint32_t pairs; /* or SEARCH_NO_CONTENT */
     struct bytes content;
 };
 

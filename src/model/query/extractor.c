@@ -38,8 +38,7 @@ static bool add(struct extractor *x,
                 enum value_kind kind,
                 struct bytes bytes)
 {
-    if (++x->value_count > LIMIT_EXTRACT_VALUES ||
-        x->extract.size + bytes.size > LIMIT_EXTRACT_BYTES) {
+    if (++x->value_count > x->values_max || x->extract.size + bytes.size > LIMIT_EXTRACT_BYTES) {
         return false;
     }
     extract_append_value(&x->extract, (struct value){schema_number_of(x->schema, f), kind, bytes});
@@ -175,7 +174,8 @@ static bool end_vectors(struct extractor *x, const struct field *f)
     }
     put_u64_le(hash, omap_hash(floats, 0));
     buf_append_sized(&x->vectors, floats);
-    return add(x, f, VALUE_VECTOR, bytes_of(hash, sizeof hash));
+    return x->vectors.size <= LIMIT_EXTRACT_BYTES &&
+           add(x, f, VALUE_VECTOR, bytes_of(hash, sizeof hash));
 }
 
 static bool add_blob(struct extractor *x, const struct field *f, struct bytes blob)
@@ -295,6 +295,7 @@ void extractor_run(struct extractor *x,
         parse_paths(x);
     }
     bool is_good = true;
+    x->values_max = (uint32_t)MIN(LIMIT_EXTRACT_VALUES, LIMIT_POSTED_KEY_BYTES / MAX(key.size, 1));
     search_document_open(&d, view, key, object);
     for (uint32_t i = 0; is_good && i < s->field_count; i++) {
         is_good = add_field(x, &d, &s->fields[i]);

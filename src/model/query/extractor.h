@@ -20,6 +20,7 @@ struct extractor {
     struct buf word;
     struct buf floats;
     uint64_t value_count;
+    uint32_t values_max;
 };
 
 void extractor_init(struct extractor *x, const struct schema *schema);

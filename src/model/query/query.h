@@ -2,6 +2,8 @@
 #ifndef QUERY_QUERY_H
 #define QUERY_QUERY_H
 
+#include <stdatomic.h>
+
 #include "model/query/extract.h"
 #include "model/query/text.h"
 
@@ -77,6 +79,7 @@ void query_deinit(struct query *q);
 /* An extract has no vectors, so the caller of query_matches measures. */
 struct query_ruler {
     float (*distance)(struct query_ruler *ruler, const struct measure *m);
+    const atomic_bool *is_cancelled; /* Once that is set, the verdict is quick and means nothing. */
 };
 
 bool query_matches(const struct query *q, struct bytes values, struct query_ruler *ruler);

@@ -83,6 +83,9 @@ static bool value_matches(const struct judging *j,
 static bool any_value_matches(const struct judging *j, const struct clause *c)
 {
     struct bytes rest = j->values;
+    if (atomic_load_explicit(j->ruler->is_cancelled, memory_order_relaxed)) {
+        return false;
+    }
     for (struct value v; extract_next(&rest, &v);) {
         if (is_in_fields(j, c, v) && value_matches(j, c, v, rest)) {
             return true;

@@ -178,12 +178,6 @@ static void read_later(struct search_request *r, const struct later_options *lat
     if (r->has_return) {
         read_returned(r, later->returned);
     }
-    if (search_request_hits_max(r) > LIMIT_SEARCH_HITS) {
-        (void)search_fail(r->query.error,
-                          "ERR LIMIT and KNN may reach at most %u results; narrow the query by a "
-                          "range of a field",
-                          LIMIT_SEARCH_HITS);
-    }
 }
 
 void search_request_parse(struct search_request *r,
@@ -227,7 +221,7 @@ void search_request_deinit(struct search_request *r)
 
 /* ---- the order of hits ----------------------------------------------------------------------- */
 
-uint64_t search_request_hits_max(const struct search_request *r)
+uint64_t search_request_hits_wanted(const struct search_request *r)
 {
     uint64_t end = r->count > 0 ? r->offset + r->count : 0;
     if (!r->query.has_nearest) {

@@ -43,7 +43,13 @@ static inline bool search_request_sorts_twice(const struct search_request *r)
 }
 
 /* Returns how many of the first hits by rank the reply is made of. */
-uint64_t search_request_hits_max(const struct search_request *r);
+uint64_t search_request_hits_wanted(const struct search_request *r);
+
+/* A request may want more, as long as it does not find more. */
+static inline uint64_t search_request_hits_max(const struct search_request *r)
+{
+    return MIN(search_request_hits_wanted(r), LIMIT_SEARCH_HITS);
+}
 
 /*
  * These append bytes that sort as hits do, before their keys break ties. None begins with another.

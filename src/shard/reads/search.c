@@ -131,7 +131,7 @@ enum read_step shard_search(struct shard *s,
     if (answer.state == SEARCH_READY && group.is_steady && !r->read.shuns_index && !lacks_space) {
         struct index_question q = {order.args.size > 0 ? INDEX_SEARCH : INDEX_DESCRIBE,
                                    order.id,
-                                   .text = order.args,
+                                   .text = s->args.list[1],
                                    .bytes_max = MIN(order.bytes_max, LIMIT_REPLY_VALUES_BYTES)};
         return ask(s, r, q, wall_ms);
     }
