@@ -22,6 +22,7 @@ fuzz_targets = {
     'notify': 'notify',
     'peer': 'peer',
     'pubsub': 'pubsub',
+    'query': 'query',
     'rdb': 'migrate',
     'recovery': 'recovery',
     'resp': 'protocol',
