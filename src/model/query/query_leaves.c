@@ -131,7 +131,7 @@ static void take_param_as_word(struct query_parser *p)
     buf_append_bytes(&p->word, value);
 }
 
-/* Takes what follows w' or a double quote. */
+/* Takes what follows w' or a quote. */
 static void take_quoted(struct query_parser *p, const char *quote)
 {
     take_until(p, quote);
@@ -149,8 +149,9 @@ static struct clause *read_tag(struct query_parser *p, const struct field *f)
     struct clause *c = parser_add(p->q, (struct clause){CLAUSE_TAG, .field = f});
     bool is_pattern = parser_accept(p, "w'");
     bool has_front = !is_pattern && parser_accept(p, "*");
-    if (is_pattern || parser_accept(p, "\"")) {
-        take_quoted(p, is_pattern ? "'" : "\"");
+    const char *quote = is_pattern ? "'" : parser_quote(p);
+    if (is_pattern || (quote != NULL && parser_accept(p, quote))) {
+        take_quoted(p, quote);
     } else if (parser_accept(p, "$")) {
         take_param_as_word(p);
     } else {
@@ -204,7 +205,7 @@ struct clause *parser_read_word(struct query_parser *p)
 {
     struct query *q = p->q;
     struct clause c = {CLAUSE_WORD, .text_bits = p->text_bits};
-    if (parser_accept(p, "w'")) {
+    if (q->dialect > 1 && parser_accept(p, "w'")) {
         take_quoted(p, "'");
         search_fold(&p->word, 0);
         set_text(p, &c, false, false, "*?");
@@ -231,15 +232,16 @@ struct clause *parser_read_word(struct query_parser *p)
     return parser_add(q, c);
 }
 
-struct clause *parser_read_phrase(struct query_parser *p)
+struct clause *parser_read_phrase(struct query_parser *p, const char *quote)
 {
     struct clause phrase = {CLAUSE_PHRASE, .text_bits = p->text_bits};
     struct clause word = {CLAUSE_WORD, .text_bits = p->text_bits};
     struct clause **end = &phrase.child;
-    if (accept_here(p, "\"")) {
+    parser_expect(p, quote);
+    if (accept_here(p, quote)) {
         return parser_add(p->q, word); /* Only a field with INDEXEMPTY has the empty word. */
     }
-    while (is_good(p) && p->rest.size > 0 && parser_peek(p) != '"') {
+    while (is_good(p) && p->rest.size > 0 && parser_peek(p) != (uint8_t)quote[0]) {
         size_t size = search_separator_size(p->rest);
         if (size > 0) {
             p->rest = bytes_from(p->rest, size);
@@ -252,7 +254,7 @@ struct clause *parser_read_phrase(struct query_parser *p)
             end = &(*end)->next;
         }
     }
-    parser_expect(p, "\"");
+    parser_expect(p, quote);
     return phrase.child != NULL && phrase.child->next != NULL ? parser_add(p->q, phrase)
                                                               : phrase.child;
 }

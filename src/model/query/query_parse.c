@@ -40,11 +40,23 @@ void parser_expect(struct query_parser *p, const char *text)
     }
 }
 
+/* Single quotes mean nothing in dialect 1, where redis-om puts them around any words. */
+const char *parser_quote(const struct query_parser *p)
+{
+    if (parser_peek(p) != '\'' || p->q->dialect == 1) {
+        return parser_peek(p) == '"' ? "\"" : NULL;
+    }
+    size_t at = p->text.size - p->rest.size;
+    bool is_apostrophe = (at > 0 && search_separator_size(bytes_from(p->text, at - 1)) == 0) ||
+                         memchr(p->rest.data + 1, '\'', p->rest.size - 1) == NULL;
+    return is_apostrophe ? NULL : "'";
+}
+
 /* As in RediSearch, punctuation without a meaning only divides words. */
 static uint8_t skip_separators(struct query_parser *p)
 {
-    static const char meaningful[] = "()|-~@\"%*$={}[]:";
-    for (size_t size; (size = search_separator_size(p->rest)) > 0 &&
+    static const char meaningful[] = "()|-~@%*$={}[]:";
+    for (size_t size; (size = search_separator_size(p->rest)) > 0 && parser_quote(p) == NULL &&
                       memchr(meaningful, p->rest.data[0], sizeof meaningful - 1) == NULL;) {
         p->rest = bytes_from(p->rest, size);
     }
@@ -166,7 +178,8 @@ static struct clause *read_atom(struct query_parser *p)
     if (parser_accept(p, "ismissing(")) {
         return read_missing(p);
     }
-    return parser_accept(p, "\"") ? parser_read_phrase(p) : parser_read_word(p);
+    const char *quote = parser_quote(p);
+    return quote != NULL ? parser_read_phrase(p, quote) : parser_read_word(p);
 }
 
 static struct clause *read_unit(struct query_parser *p)

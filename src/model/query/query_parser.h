@@ -24,6 +24,8 @@ void parser_refuse(struct query_parser *p, const char *problem);
 /* Passes blanks, and then these bytes if they come next, in any case. */
 bool parser_accept(struct query_parser *p, const char *text);
 void parser_expect(struct query_parser *p, const char *text);
+/* Returns the quote that opens a phrase or a tag here, or else NULL. */
+const char *parser_quote(const struct query_parser *p);
 /* Takes the name of a field, a parameter or an attribute. It is valid until the next call. */
 struct bytes parser_take_name(struct query_parser *p);
 /* Takes the name behind an @. Returns NULL after a failure. */
@@ -38,8 +40,8 @@ struct clause *parser_read_brackets(struct query_parser *p, const struct field *
 struct clause *parser_read_comparison(struct query_parser *p, const struct field *f);
 /* Reads a word in any of its forms. Returns NULL for a stopword. */
 struct clause *parser_read_word(struct query_parser *p);
-/* Reads what follows a double quote. */
-struct clause *parser_read_phrase(struct query_parser *p);
+/* Reads from this quote to the next. */
+struct clause *parser_read_phrase(struct query_parser *p, const char *quote);
 /* Reads what follows `=>{`. The measure is NULL unless they belong to a vector. */
 void parser_read_attributes(struct query_parser *p, struct measure *m);
 /* Reads what follows `=>[`. */
