@@ -161,6 +161,9 @@ bool router_drop_untouched(struct router *r, struct router_batch *b)
         if (is_untouched(request)) {
             reached("router: dropped before its next attempt");
             router_drop(r, request); /* dropping the last request releases the batch */
+        } else if (request->pipeline->ends_with_client) {
+            reached("router: a write of a client that has gone is not sent again");
+            give_up(r, request);
         }
     }
     return list_is_empty(&b->subrequests);

@@ -72,6 +72,9 @@ bool zk_handshake_begin(struct zk_client *z, struct bytes packet)
         .number = z->zxid,
         .body = bytes_of(hash.bytes, ZK_SECRET_BYTES),
     };
+    /* A client that hangs up tries another node, from which a late ATTACH would take the session.
+     */
+    z->connection->session.pipeline.ends_with_client = id != 0;
     zk_submit(z, 0, &order);
     return true;
 }
@@ -97,6 +100,7 @@ bool zk_handshake_end(struct zk_client *z, const struct zk_answer *answer)
 {
     struct zk_grant grant;
     list_remove(&z->newcomer_link);
+    z->connection->session.pipeline.ends_with_client = false;
     bool is_granted = answer->verdict == ZK_VERDICT_DONE && zk_grant_read(answer->body, &grant) &&
                       grant.timeout_ms >= z->timeout_ms + ZK_LEASE_SLACK_MS;
     if (!is_granted && answer->verdict != ZK_VERDICT_EXPIRED) {
