@@ -254,11 +254,15 @@ static void ask_order_reads(struct workload_client *c, struct buf *out)
     expect(c, PENDING_GET_DATA)->pair = order_current(order);
 }
 
-/* With tiny pieces, each MGET or MSET is a large transaction, which takes many round trips. */
+/*
+ * With tiny pieces, each MGET or MSET is a large transaction, which takes many round trips. Without
+ * them it still takes some, and the last pipeline of a run must end within the run's patience.
+ */
 static size_t pipeline_depth(const struct workload *w)
 {
     bool has_pieces = w->network->machines[0]->options.piece_keys > 0;
-    uint64_t cost = has_pieces ? 1 + w->world->round_trip_us / PIECES_TRIP_US : 1;
+    bool is_last = w->options.timeout_us == 0;
+    uint64_t cost = has_pieces || is_last ? 1 + w->world->round_trip_us / PIECES_TRIP_US : 1;
     return w->is_light ? PIECES_DEPTH_MIN : MAX(PIECES_DEPTH_MIN, PIPELINE_PENDING_MAX / cost);
 }
 

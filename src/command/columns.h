@@ -47,6 +47,7 @@ enum command_preparation {
     PREPARE_SET_LIMIT,
     PREPARE_INDEX_CREATE,
     PREPARE_INDEX_DROP,
+    PREPARE_INDEX_FLUSH,
     PREPARE_COUNT,
 };
 

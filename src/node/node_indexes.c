@@ -1,5 +1,8 @@
 /* This file connects the indexes (model/index) to the store, the groups and the disk. */
+#include "base/env/shares.h"
 #include "node/node_internal.h"
+
+#define DERIVED_BYTES_MAX (128u * MIB)
 
 static void list_groups(void *owner, struct buf *out)
 {
@@ -11,13 +14,17 @@ static void list_groups(void *owner, struct buf *out)
 
 enum status node_open_indexes(struct node *node, struct error *error)
 {
-    struct indexes_options options = {node->env,
-                                      &node->store,
-                                      &node->stats,
-                                      node->options.step_work > 0 ? node->options.step_work
-                                                                  : WORK_STEP,
-                                      list_groups,
-                                      node};
+    uint64_t step = node->options.step_work;
+    struct indexes_options options = {
+        .env = node->env,
+        .store = &node->store,
+        .stats = &node->stats,
+        .step_bytes = step > 0 ? step : WORK_STEP,
+        .derived_bytes_max =
+            step > 0 ? step : MIN(memory_share(node->env, SHARE_INDEXING), DERIVED_BYTES_MAX),
+        .list_groups = list_groups,
+        .owner = node,
+    };
     enum status s = indexes_open(&options, &node->indexes);
     return s == STATUS_OK
                ? s

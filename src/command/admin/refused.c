@@ -164,6 +164,8 @@ const struct command command_table_refused[] = {
     REFUSED("ft.dictdel", -1, HINT_ENGINE),
     REFUSED("ft.dictdump", -1, HINT_ENGINE),
     REFUSED("ft.config", -1, "ERR search has no settings; give DIALECT with each FT.SEARCH"),
+    REFUSED("ft.get", -1, "ERR use HGETALL or JSON.GET"),
+    REFUSED("ft.mget", -1, "ERR use HGETALL or JSON.MGET"),
     REFUSED("ft.drop", -1, "ERR use FT.DROPINDEX, with DD to delete the documents"),
     REFUSED("vadd", -1, HINT_VECTOR_SETS),
     REFUSED("vsim", -1, HINT_VECTOR_SETS),

@@ -288,7 +288,35 @@ bool search_catalog_replace(struct routine *routine, struct bytes catalog)
     return is_good;
 }
 
+/* ---- flushes --------------------------------------------------------------------------------- */
+
+/* A cluster without indexes needs no metadata group for a flush. */
+static bool has_none(void *state,
+                     const struct command *command,
+                     const struct bytes *args,
+                     size_t arg_count,
+                     struct buf *out)
+{
+    const struct gateway_search *g = state;
+    (void)command;
+    (void)args;
+    (void)arg_count;
+    (void)out;
+    return !indexes_are_any(g->indexes);
+}
+
+/* A flush is the way out of a full disk, so it goes on if the catalog cannot be written then. */
+static void flush(struct routine *routine)
+{
+    if (!search_catalog_replace(routine, (struct bytes){0}) &&
+        bytes_has_prefix(bytes_from(buf_bytes(&routine->out), 1),
+                         bytes_of_text(status_prefix(STATUS_NO_SPACE)))) {
+        buf_clear(&routine->out, 0);
+    }
+}
+
 const struct service search_service = {
+    .preparations[PREPARE_INDEX_FLUSH] = {flush, has_none, .args_copied = 1},
     .preparations[PREPARE_SEARCH] = {.run = search_run},
     .preparations[PREPARE_INDEX_INFO] = {.run = search_info},
     .preparations[PREPARE_INDEX_LIST] = {.run = list},

@@ -24,6 +24,7 @@
 #include "command/admin/config.h"
 #include "command/growth.h"
 #include "command/pubsub.h"
+#include "command/search.h"
 #include "command/uses.h"
 #include "gateway/session/internal.h"
 #include "gateway/txn/standby.h"
@@ -386,6 +387,14 @@ static bool aborts_multi(struct bytes prepared)
     return script_is_refusal(prepared) && reply_kind_of(prepared) != REPLY_INVALID;
 }
 
+/* A transaction cannot change the catalog, and a tool that loads data decides about it itself. */
+static bool flushes_indexes(const struct session *session, const struct txn_command *c)
+{
+    return c->command->policy == COMMAND_ALL_GROUPS &&
+           command_flushes_indexes(c->command, c->args, c->arg_count, session->client.database) &&
+           !is_queued(session, c->command) && session->pipeline.pass == 0;
+}
+
 /* Works like start. What MULTI refuses must not be prepared, because that would carry it out. */
 static bool prepare_and_start(struct session_request *r, const struct txn_command *c)
 {
@@ -395,7 +404,9 @@ static bool prepare_and_start(struct session_request *r, const struct txn_comman
     }
     /* CONFIG SET gets here because the password and the limit are the cluster's. */
     struct txn_command prepared = *c;
-    if ((c->command->flags & COMMAND_PREPARED) == 0) {
+    if (flushes_indexes(session, c)) {
+        prepared.command = &command_flush_indexes;
+    } else if ((c->command->flags & COMMAND_PREPARED) == 0) {
         bool sets_limit = config_limit_change(c->command, c->args, c->arg_count).named != 0;
         prepared.command = sets_limit ? &command_set_limit : &command_set_password;
     }
@@ -414,7 +425,7 @@ static bool prepare_and_start(struct session_request *r, const struct txn_comman
         apply_client_modes(r);
         session_finish(r, env_now_us(session->server->env));
     } else {
-        (void)start(r, prepared.command == &command_set_limit ? c : &prepared);
+        (void)start(r, prepared.command != c->command ? c : &prepared);
     }
     session_prepare_end(session);
     return true;
@@ -586,7 +597,8 @@ static bool admit_and_start(struct session_request *r, const struct txn_command 
         session_relay_end(session);
         return reject(r, c);
     }
-    bool needs_preparation = stand_in != NULL || (c->command->flags & COMMAND_PREPARED) != 0;
+    bool needs_preparation = stand_in != NULL || (c->command->flags & COMMAND_PREPARED) != 0 ||
+                             flushes_indexes(session, c);
     return needs_preparation ? prepare_and_start(r, c) : start(r, c);
 }
 

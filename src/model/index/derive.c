@@ -16,7 +16,9 @@ struct deriving {
     struct store_derivation *batch;
     struct partition *partition;
     struct buf key;
+    const struct indexes *ix;
     uint64_t built_bytes;
+    uint64_t spilled_at; /* So many derived bytes were left after the last spill. */
 };
 
 static void put(struct row_maker *m, struct bytes row_key, const struct bytes *value)
@@ -93,7 +95,48 @@ static void build(struct deriving *d, uint64_t step_bytes)
     yield_begin(YIELD_WRITE);
 }
 
-static void take_changes(struct deriving *d, uint64_t derived_bytes_max)
+static void put_states(struct deriving *d, bool are_torn)
+{
+    struct buf key = buf_empty(BUF_UNBOUNDED);
+    struct buf value = buf_empty(BUF_UNBOUNDED);
+    index_each(index, d->ix)
+    {
+        list_each(link, &index->partitions) {
+            const struct partition *p = partition_of(link);
+            if (index->is_derived && p->is_changed) {
+                struct partition_state state = p->next;
+                state.is_lost |= are_torn;
+                buf_clear(&value, SIZE_MAX);
+                partition_state_append(&value, &state);
+                omap_put_later(d->batch->derived,
+                               index_row_begin(&key, p->number, INDEX_ROW_STATE, (struct bytes){0}),
+                               blob_copy(buf_bytes(&value)));
+            }
+        }
+    }
+    buf_deinit(&key);
+    buf_deinit(&value);
+}
+
+/*
+ * Rows that do not fit into memory go ahead of their keys. Until the batch follows, the stored
+ * states call their partitions lost, and no job takes a snapshot for a changed index (INDEX-1).
+ * Returns false if the disk has no room for them.
+ */
+static bool make_room(struct deriving *d)
+{
+    if (derived_bytes(d) <= d->spilled_at + d->ix->options.derived_bytes_max) {
+        return true;
+    }
+    reached("index: rows are stored ahead of their keys");
+    put_states(d, true);
+    enum status s = store_derivation_spill(d->batch);
+    d->spilled_at = s == STATUS_OK ? derived_bytes(d) : d->spilled_at;
+    d->reader.status = s == STATUS_OK || s == STATUS_NO_SPACE ? d->reader.status : s;
+    return s == STATUS_OK;
+}
+
+static void take_changes(struct deriving *d)
 {
     struct partition *p = d->partition;
     struct keyspace space;
@@ -113,8 +156,7 @@ static void take_changes(struct deriving *d, uint64_t derived_bytes_max)
             !schema_covers(d->maker.extractor.schema, buf_bytes(&d->key))) {
             continue;
         }
-        if (derived_bytes(d) > derived_bytes_max) {
-            reached("index: a write-back has too many changes for it");
+        if (!make_room(d)) {
             p->next.is_lost = p->is_changed = true;
             return;
         }
@@ -133,21 +175,15 @@ static void derive_partition(struct deriving *d, const struct indexes *ix, struc
     if (p->next.built_to < PLACE_END && ix->builds_now && d->built_bytes < ix->options.step_bytes) {
         build(d, ix->options.step_bytes);
     }
-    take_changes(d, ix->derived_bytes_max);
-    if (p->is_changed) {
-        struct buf state = buf_empty(BUF_UNBOUNDED);
-        partition_state_append(&state, &p->next);
-        struct bytes value = buf_bytes(&state);
-        put(&d->maker,
-            index_row_begin(&d->key, p->number, INDEX_ROW_STATE, (struct bytes){0}),
-            &value);
-        buf_deinit(&state);
-    }
+    take_changes(d);
 }
 
 enum status indexes_derive(struct indexes *ix, struct store_derivation *batch)
 {
-    struct deriving d = {.maker.put = put, .batch = batch, .key = buf_empty(BUF_UNBOUNDED)};
+    struct deriving d = {.maker.put = put,
+                         .batch = batch,
+                         .ix = ix,
+                         .key = buf_empty(BUF_UNBOUNDED)};
     index_reader_init(&d.reader, ix->options.store, batch->before, &(struct keyspace){0});
     d.reader.newer = batch;
     index_each(index, ix)
@@ -163,6 +199,7 @@ enum status indexes_derive(struct indexes *ix, struct store_derivation *batch)
         }
         row_maker_deinit(&d.maker);
     }
+    put_states(&d, false);
     buf_deinit(&d.key);
     index_reader_deinit(&d.reader);
     return d.reader.status;

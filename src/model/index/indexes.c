@@ -1,7 +1,6 @@
 /* This file follows the changes of keys and the write-backs, on the loop. */
 #include <inttypes.h>
 
-#include "base/env/shares.h"
 #include "base/mem.h"
 #include "model/index/internal.h"
 
@@ -9,7 +8,6 @@
 #define KEY_DEBT_BYTES 256u
 /* A split or a flush that has not reached all groups of a home is no reason to tidy it. */
 #define TIDY_AFTER_US (60u * SECOND_US)
-#define DERIVED_BYTES_MAX (512u * MIB)
 #define TURN_MS 1u
 
 /* ---- looking up ------------------------------------------------------------------------------ */
@@ -203,11 +201,13 @@ static void place(struct indexes *ix)
 bool indexes_will_derive(struct indexes *ix)
 {
     bool will = false;
+    uint32_t next_number = ix->next_number;
     ix->begun++;
     if (!ix->options.store->is_starting && indexes_are_any(ix)) {
         place(ix);
     }
-    ix->builds_now = ix->may_build && !ix->is_stopped;
+    /* Rows may be stored ahead of this batch, but never ahead of the head of their partition. */
+    ix->builds_now = ix->may_build && !ix->is_stopped && next_number == ix->next_number;
     ix->is_building = false;
     index_each(index, ix)
     {
@@ -232,7 +232,7 @@ static void take_result(struct indexes *ix, const struct index *index, struct pa
         env_log(ix->options.env,
                 ENV_LEVEL_WARNING,
                 "index_rebuilt id=%" PRIx64
-                " group=%u: one step has changed more of it than fits into memory",
+                " group=%u: its changes have found room neither in memory nor on the disk",
                 index->schema->id,
                 (unsigned)p->home.group);
     }
@@ -292,7 +292,6 @@ enum status indexes_open(const struct indexes_options *options, struct indexes *
     ix->next_number = 1;
     ix->text_version = search_text_version();
     ix->groups = ix->scratch = buf_empty(BUF_UNBOUNDED);
-    ix->derived_bytes_max = MIN(memory_share(options->env, SHARE_INDEXING), DERIVED_BYTES_MAX);
     ix->timer.cb = on_timer;
     list_init(&ix->all);
     list_init(&ix->waiting);

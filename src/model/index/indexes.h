@@ -21,7 +21,8 @@ struct indexes_options {
     struct env *env;
     struct store *store;
     struct stats *stats;
-    uint64_t step_bytes; /* A step of a build or a check reads and makes about so much. */
+    uint64_t step_bytes;        /* A step of a build or a check reads and makes about so much. */
+    uint64_t derived_bytes_max; /* A write-back keeps about so much of its new rows in memory. */
     /* Appends a struct index_group for each. */
     void (*list_groups)(void *owner, struct buf *out);
     void *owner;

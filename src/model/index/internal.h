@@ -16,7 +16,7 @@
 /* This is stored with the rows that it describes. */
 struct partition_state {
     uint64_t built_to; /* It has the keys below this place, and all at PLACE_END. */
-    bool is_lost;      /* A write-back has left it out, so it only waits to be replaced. */
+    bool is_lost;      /* It lacks some changes, so it only waits to be replaced. */
     uint64_t documents[BAND_COUNT];
     uint64_t failed[BAND_COUNT];
 };
@@ -70,10 +70,9 @@ struct indexes {
     bool must_place;
     bool may_build;
     bool is_building;
-    bool builds_now;            /* The running write-back does. */
-    uint64_t derived_bytes_max; /* in one write-back */
-    struct list waiting;        /* struct index_job, for a write-back */
-    struct list ready;          /* for a worker */
+    bool builds_now;     /* The running write-back does. */
+    struct list waiting; /* struct index_job, for a write-back */
+    struct list ready;   /* for a worker */
     struct list running;
     uint64_t cached_bytes;   /* of vectors */
     uint64_t promised_bytes; /* Jobs may add so many. */

@@ -173,6 +173,7 @@ struct index_job *indexes_ask(struct indexes *ix, const struct index_question *q
     job->text = blob_copy(question->text);
     job->question.text = blob_bytes(job->text);
     job->result.bytes = job->check.next = buf_empty(BUF_UNBOUNDED);
+    job->check.place = (uint64_t)question->home.bounds.first << 32;
     job->awaited = index_find(ix, question->id)->changed_in;
     list_append(&ix->waiting, &job->link);
     if (job->awaited <= ix->ended) {
@@ -250,7 +251,7 @@ void indexes_check(struct indexes *ix, const struct keyspace *home)
     {
         struct index_question question = {INDEX_CHECK, index->schema->id, *home, .text = {0}};
         if (indexes_describe(ix, question.id, home).state == SEARCH_READY) {
-            indexes_ask(ix, &question)->check.place = (uint64_t)home->bounds.first << 32;
+            (void)indexes_ask(ix, &question);
         }
     }
 }

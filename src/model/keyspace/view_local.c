@@ -145,7 +145,7 @@ static void tell_indexer(struct view_local *v,
                                  old != NULL ? old->type : 0,
                                  new != NULL ? new->type : 0,
                                  .bytes = v->page_bytes_put - v->page_bytes_told};
-    change.bytes += new != NULL ? new->value.size : old->value.size;
+    change.bytes += new != NULL ? new->value.size : old->value.size + old->item_bytes;
     v->page_bytes_told = v->page_bytes_put;
     if (v->space.database == 0 && v->space.group != 0) {
         v->indexer->changed(v->indexer, &change);

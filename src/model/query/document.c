@@ -1,5 +1,8 @@
 #include "model/query/document.h"
 
+/* All paths share the work that one may do on its document, or on one of this size. */
+#define WORK_BYTES_MIN (4u * MIB)
+
 void search_document_open(struct search_document *d,
                           struct view *view,
                           struct bytes key,
@@ -18,6 +21,7 @@ void search_document_open(struct search_document *d,
         pages_damaged(&d->string.pages); /* Only a forged backup has such a document. */
     }
     d->json = string_whole(&d->string);
+    json_allow(&d->job, MAX(d->json.size, WORK_BYTES_MIN));
     if (!string_is_ok(&d->string)) {
         (void)json_stop(&d->job);
     }
@@ -37,7 +41,6 @@ bool search_document_close(struct search_document *d)
 
 size_t search_document_select(struct search_document *d, struct json_path *path)
 {
-    json_allow(&d->job, d->json.size);
     size_t count = json_select(&d->job, path, d->json, SIZE_MAX, &d->matches);
     return json_is_good(&d->job) ? count : 0;
 }

@@ -21,8 +21,9 @@ struct index_group shard_index_group(const struct shard *s)
 {
     const struct loading_state *load = &s->state.load;
     struct index_group group = {shard_keyspace(s, 0),
-                                .is_steady = load->order.delta.stage < DELTA_HOLDING &&
-                                             !loading_shuts_out(load)};
+                                .is_steady =
+                                    load->order.delta.stage < DELTA_HOLDING &&
+                                    (!loading_shuts_out(load) || loading_takes_deltas(load))};
     group.home.bounds = s->state.range;
     return group;
 }

@@ -87,7 +87,8 @@ struct store_engine_ops {
     enum status (*write)(struct store_engine *e, const struct store_batch *batch);
     /*
      * Loop: is called after each write, before anything else is done with the batch's rows. An
-     * engine without may_miss may move rows out of the batch. This may be NULL.
+     * engine without may_miss may move rows out of the batch. This may be NULL, and must be if
+     * the engine may miss and has real threads: store_derivation_spill calls it on the worker.
      */
     void (*written)(struct store_engine *e, const struct store_batch *batch);
     /*

@@ -79,7 +79,14 @@ struct store_derivation {
         *rows; /* Those of the write-back, sorted. Their references belong to the loop. */
     size_t count;
     struct omap *derived; /* takes further rows, which only snapshots and range reads will see */
+    struct store *store;  /* private */
 };
+
+/*
+ * Gives the engine the derived rows ahead of the batch, and so frees their memory. A crash may then
+ * leave them without the batch. After a failure they are still in `derived`.
+ */
+MUST_CHECK enum status store_derivation_spill(struct store_derivation *d);
 
 /* Returns the index of the first row at or behind the key, or the count. */
 size_t store_derivation_seek(const struct store_derivation *d, struct bytes key);

@@ -83,10 +83,30 @@ const struct omap_item *store_derivation_find(const struct store_derivation *d, 
     return at < d->count && bytes_equal(d->rows[at].key, key) ? &d->rows[at] : NULL;
 }
 
+/* An engine without a cache keeps all rows in memory anyway. */
+enum status store_derivation_spill(struct store_derivation *d)
+{
+    struct store_engine *e = d->store->engine;
+    struct omap none = {0};
+    struct store_batch batch = {.rows = &none, .derived = d->derived};
+    if (!d->store->has_cache) {
+        return STATUS_OK;
+    }
+    enum status status = e->ops->write(e, &batch);
+    if (status == STATUS_OK && e->ops->written != NULL) {
+        e->ops->written(e, &batch);
+    }
+    if (status == STATUS_OK) {
+        omap_deinit(d->derived);
+    }
+    omap_deinit(&none);
+    return status;
+}
+
 static enum status derive(struct store *s)
 {
     struct omap_item *rows = omap_items(&s->writing_back);
-    struct store_derivation d = {s->deriving, rows, s->writing_back.count, &s->derived};
+    struct store_derivation d = {s->deriving, rows, s->writing_back.count, &s->derived, s};
     enum status status = s->options.derive(s->options.owner, &d);
     mem_free(rows);
     return status;
