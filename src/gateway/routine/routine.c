@@ -280,8 +280,10 @@ static void copy_args(struct routine *routine, const struct bytes *args, size_t 
 void routine_renew(struct routine *routine)
 {
     const struct routines *all = routine->all;
-    routine->deadline_us =
-        env_now_us(all->env) + (uint64_t)router_request_timeout_ms(all->router) * MS_US;
+    if (!all->is_stopped) { /* A routine may run to its end when the node has no clock any more. */
+        routine->deadline_us =
+            env_now_us(all->env) + (uint64_t)router_request_timeout_ms(all->router) * MS_US;
+    }
 }
 
 static struct routine *routine_create(struct routines *all, routine_fn run)
