@@ -161,6 +161,7 @@ sim_lib = static_library(
         'plans/backups.c',
         'plans/changes.c',
         'plans/scrubs.c',
+        'plans/search_story.c',
         'plans/copies.c',
         'plans/copies_stories.c',
         'plans/cuts.c',

@@ -63,6 +63,9 @@ static unsigned gap(unsigned a, unsigned b)
 
 static bool matches(const struct model_query *q, const struct searched_key *k)
 {
+    if (k->expires_ms != 0 && k->expires_ms < q->expired_ms) {
+        return false;
+    }
     bool has_colour = (k->colours >> q->choice & 1) != 0;
     bool holds[SHAPE_COUNT] = {
         [SHAPE_ALL] = true,
@@ -145,7 +148,7 @@ static bool agrees(const struct model_query *q,
         if (is_shown ? !matches(q, k) ||
                            (q->shape != SHAPE_KEYS &&
                             !bytes_equal(blob_bytes(hit.value), bytes_of(&wanted, sizeof wanted)))
-                     : matches(q, k) && !k->may_expire) {
+                     : matches(q, k) && k->expires_ms == 0) {
             return false;
         }
     }

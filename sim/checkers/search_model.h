@@ -22,7 +22,7 @@ struct searched_key {
         SEARCHED_DOCUMENT,
         SEARCHED_OTHER, /* It has another type, or a field that does not fit. */
     } kind;
-    bool may_expire; /* It may be absent instead. */
+    uint64_t expires_ms; /* If this is not 0, it may be absent instead. */
     unsigned revision;
     unsigned n;       /* Its vector is (n, 0). */
     unsigned colours; /* a bit for each tag */
@@ -57,7 +57,8 @@ struct model_query {
     unsigned choice; /* of a colour or a word */
     unsigned low;
     unsigned high;
-    bool is_sorted; /* by n */
+    bool is_sorted;      /* by n */
+    uint64_t expired_ms; /* All clocks had passed this time when it was sent. */
 };
 
 extern const char *const search_colours[SEARCH_COLOURS];

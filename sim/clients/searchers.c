@@ -1,5 +1,6 @@
 #include "sim/clients/searchers.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "base/assert.h"
@@ -50,6 +51,16 @@ static bool may_ask(struct searchers *s,
         a->node = draw(s, network->machine_count);
     }
     return true;
+}
+
+static uint64_t slowest_clock_ms(const struct searchers *s)
+{
+    const struct sim_network *network = s->writer.workload->network;
+    uint64_t ms = UINT64_MAX;
+    for (unsigned i = 0; i < network->machine_count; i++) {
+        ms = MIN(ms, sim_env_wall_us(network->machines[i]) / MS_US);
+    }
+    return ms;
 }
 
 static struct bytes vector_of(unsigned n, float room[2])
@@ -138,7 +149,7 @@ static void change_key(struct searchers *s, struct searched_family *f)
     unsigned i = draw(s, SEARCH_MEMBERS);
     unsigned other = (i + 1 + draw(s, SEARCH_MEMBERS - 1)) % SEARCH_MEMBERS;
     struct searched_key *k = &f->keys[i];
-    unsigned choice = k->kind == SEARCHED_DOCUMENT && !k->may_expire ? draw(s, 10) : draw(s, 5);
+    unsigned choice = k->kind == SEARCHED_DOCUMENT && k->expires_ms == 0 ? draw(s, 10) : draw(s, 5);
     (void)snprintf(key, sizeof key, "found:{%u}:%u", f->name, i);
     if (choice < 4) {
         asker_add(&s->writer, "DEL %s", key);
@@ -154,8 +165,8 @@ static void change_key(struct searchers *s, struct searched_family *f)
         f->keys[other] = *k;
         *k = (struct searched_key){.kind = SEARCHED_ABSENT};
     } else if (choice == 6) {
-        asker_add(&s->writer, "PEXPIRE %s %u", key, 1 + draw(s, 300));
-        k->may_expire = true;
+        k->expires_ms = slowest_clock_ms(s) + 1 + draw(s, 300);
+        asker_add(&s->writer, "PEXPIREAT %s %" PRIu64, key, k->expires_ms);
     } else if (choice > 6) {
         edit_document(s, key, k);
     }
@@ -241,6 +252,9 @@ static void fire_search(void *owner, void *item, uint64_t tag)
         return;
     }
     s->query = model_query_draw(&s->prng);
+    /* After a jump the cluster may rightly go by another time than its machines. */
+    bool has_jumped = s->writer.workload->world->fault_count[SIM_FAULT_CLOCK_JUMP] > 0;
+    s->query.expired_ms = has_jumped ? 0 : slowest_clock_ms(s);
     s->asked_at = s->settled;
     if (s->step == SEARCHER_CREATES) {
         asker_add(&s->searcher,
@@ -285,7 +299,10 @@ static void on_searched(void *owner, enum fate fate, struct bytes replies)
     struct resp_value reply = fate == FATE_TOLD ? asker_take(&rest) : (struct resp_value){0};
     bool exists =
         s->step == SEARCHER_CREATES && bytes_equal_text(reply.text, "Index already exists");
-    if (fate == FATE_TOLD && reply.type == RESP_TYPE_ERROR && !exists) {
+    if (bytes_has_prefix(reply.text, bytes_of_text("ERR the search has taken more than")) &&
+        s->is_on) {
+        fate = FATE_REFUSED; /* A fault has held up its worker. */
+    } else if (fate == FATE_TOLD && reply.type == RESP_TYPE_ERROR && !exists) {
         fate = asker_fate_of_error(&s->searcher, &reply);
     }
     if (s->step == SEARCHER_DROPS) {

@@ -105,13 +105,18 @@ static uint64_t now_us(struct env *env)
     return clock_us(e);
 }
 
+uint64_t sim_env_wall_us(const struct sim_env *e)
+{
+    /* A negative offset wraps and subtracts. */
+    uint64_t start_ms = SIM_WALL_START_MS + (uint64_t)e->options.wall_offset_ms;
+    return start_ms * MS_US + skewed(e, own_time_us(e));
+}
+
 static uint64_t wall_us(struct env *env)
 {
     struct sim_env *e = sim_env_of(env);
     sim_env_check_loop(e, "wall_us");
-    /* A negative offset wraps and subtracts. */
-    uint64_t start_ms = SIM_WALL_START_MS + (uint64_t)e->options.wall_offset_ms;
-    return start_ms * MS_US + skewed(e, own_time_us(e));
+    return sim_env_wall_us(e);
 }
 
 static uint64_t random_bits(struct env *env)

@@ -348,4 +348,7 @@ bool sim_cluster_has_level(struct sim_network *n, unsigned level);
 /* Counts the client connections that the node has accepted and not yet closed. */
 size_t sim_env_open_conns(const struct sim_env *e);
 
+/* Returns what the machine's wall clock shows. */
+uint64_t sim_env_wall_us(const struct sim_env *e);
+
 #endif
