@@ -9,6 +9,8 @@
 #define RETRY_PAUSE_MS 200u
 /* This covers a gateway that has died between a change and the news of it. */
 #define WATCH_MS 30000u
+/* Services take this for the id of no question of theirs, as those are random and odd. */
+#define UNAWAITED 2u
 
 static struct gateway_search *search_of(const struct routine *routine)
 {
@@ -104,7 +106,7 @@ static void on_connected(void *state, uint32_t node)
     struct gateway_search *g = state;
     if (indexes_are_any(g->indexes)) {
         refresh(g);
-        (void)question_send(g->routines, node, QUESTION_INDEXES, 0, (struct bytes){0});
+        (void)question_send(g->routines, node, QUESTION_INDEXES, UNAWAITED, (struct bytes){0});
     }
 }
 
@@ -113,7 +115,7 @@ void search_tell_nodes(struct routine *routine)
     struct routines *all = routine->all;
     refresh(search_of(routine));
     for (uint32_t node = 1; node <= all->channel.last && !all->is_stopped; node++) {
-        (void)question_send(all, node, QUESTION_INDEXES, 0, (struct bytes){0});
+        (void)question_send(all, node, QUESTION_INDEXES, UNAWAITED, (struct bytes){0});
     }
 }
 
@@ -205,7 +207,10 @@ static bool store_new(struct routine *routine, const struct schema *s)
     if (exists || routine->call.value.integer == 0) {
         return routine_fail(routine, SEARCH_EXISTS);
     }
-    search_tell_nodes(routine);
+    /* The next command may be a flush at another node, which must know of the index by then. */
+    if (!routine_ask_nodes(routine, QUESTION_INDEXES, (struct bytes){0})) {
+        buf_clear(&routine->out, 0);
+    }
     return true;
 }
 
@@ -302,7 +307,7 @@ static bool has_none(void *state,
     (void)args;
     (void)arg_count;
     (void)out;
-    return !indexes_are_any(g->indexes);
+    return !indexes_are_any(g->indexes) && !g->has_refresher;
 }
 
 /* A flush is the way out of a full disk, so it goes on if the catalog cannot be written then. */
@@ -322,6 +327,6 @@ const struct service search_service = {
     .preparations[PREPARE_INDEX_LIST] = {.run = list},
     .preparations[PREPARE_INDEX_CREATE] = {.run = create},
     .preparations[PREPARE_INDEX_DROP] = {.run = search_drop},
-    .questions[QUESTION_INDEXES] = {.answer = on_told, .level = LEVEL_SEARCH, .is_deferred = true},
+    .questions[QUESTION_INDEXES] = {.answer = on_told, .level = LEVEL_SEARCH},
     .connected = on_connected,
 };

@@ -73,12 +73,11 @@ static bool take_answer(struct routine *routine, struct group_answer answer, voi
 static bool ask_once(struct routine *routine, struct gathering *g)
 {
     struct buf order = buf_empty(BUF_UNBOUNDED);
-    search_order_append(&order,
-                        &(struct search_order){g->schema->id,
-                                               bytes_max(routine),
-                                               g->contents_max,
-                                               g->contents_from,
-                                               g->args});
+    /* A group gives up before the gateway does, so that the client learns the reason. */
+    uint32_t work_ms = (uint32_t)(router_request_timeout_ms(routine->all->router) / 5 * 4);
+    struct search_order fields =
+        {g->schema->id, bytes_max(routine), work_ms, g->contents_max, g->contents_from, g->args};
+    search_order_append(&order, &fields);
     struct call_request request = {1, COMMAND_ID_SEARCH, .args = {buf_bytes(&order)}};
     omap_deinit(&g->hits);
     *g = (struct gathering){g->schema,

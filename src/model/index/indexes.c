@@ -293,6 +293,7 @@ enum status indexes_open(const struct indexes_options *options, struct indexes *
     ix->text_version = search_text_version();
     ix->groups = ix->scratch = buf_empty(BUF_UNBOUNDED);
     ix->timer.cb = on_timer;
+    ix->watch.cb = jobs_watch;
     list_init(&ix->all);
     list_init(&ix->waiting);
     list_init(&ix->ready);
@@ -307,6 +308,7 @@ void indexes_stop(struct indexes *ix)
 {
     ix->is_stopped = true;
     env_timer_stop(ix->options.env, &ix->timer);
+    env_timer_stop(ix->options.env, &ix->watch);
     jobs_stop(ix);
 }
 

@@ -95,6 +95,7 @@ struct index_question {
     uint64_t due_ms;      /* Keys and fields that expire by this time must not be seen. */
     bool hides_due;       /* They are left out without the log, as on a standby. */
     bool has_expiring;    /* Without this, no key of the group has an expiry. */
+    uint32_t work_ms;     /* It fails after so long on a worker, unless this is 0. */
     uint64_t bytes_max;
     uint64_t keys_max; /* of a list */
     void (*done)(void *owner, void *request, struct index_result *result);

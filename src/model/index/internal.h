@@ -77,6 +77,7 @@ struct indexes {
     uint64_t cached_bytes;   /* of vectors */
     uint64_t promised_bytes; /* Jobs may add so many. */
     struct env_timer timer;
+    struct env_timer watch; /* over the deadlines of jobs */
     bool is_stopped;
 };
 
@@ -211,7 +212,8 @@ struct index_job {
     uint64_t awaited;    /* the write-back */
     uint64_t read_after; /* The snapshot has so many write-backs. */
     bool is_running;
-    atomic_bool is_cancelled;
+    atomic_bool is_cancelled; /* The worker is to stop. */
+    uint64_t deadline_us;     /* 0 unless it runs and has a limit */
     struct store_visit visit;
     /* The worker gets the rest. */
     struct schema *schema;
@@ -234,6 +236,7 @@ struct index_job {
 void jobs_written_back(struct indexes *ix);
 /* Ends the waiting jobs as outdated. */
 void jobs_give_up_waiting(struct indexes *ix);
+void jobs_watch(struct env_timer *timer);
 void jobs_stop(struct indexes *ix);
 void jobs_deinit(struct indexes *ix);
 

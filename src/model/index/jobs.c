@@ -12,6 +12,7 @@
 
 /* The other workers stay free for the reads of keys. */
 #define RUNNING_MAX 4u
+#define WATCH_MS 100u
 /* A job names at most so much of the keys that are due. */
 #define DUE_KEYS_MAX 1000u
 #define DUE_BYTES_MAX (256u * KIB)
@@ -47,7 +48,7 @@ static void finish(struct index_job *job)
 {
     struct index_question question = job->question;
     struct index_result result = job->result;
-    bool is_wanted = !atomic_load(&job->is_cancelled) && question.done != NULL;
+    bool is_wanted = question.done != NULL;
     job->result.bytes = buf_empty(0);
     job_destroy(job);
     if (is_wanted) {
@@ -98,6 +99,38 @@ static void condemn(struct index_job *job)
     }
 }
 
+static void watch_later(struct indexes *ix)
+{
+    if (!ix->watch.deadline.is_set) {
+        env_timer_start(ix->options.env, &ix->watch, WATCH_MS);
+    }
+}
+
+void jobs_watch(struct env_timer *timer)
+{
+    struct indexes *ix = container_of(timer, struct indexes, watch);
+    list_each(link, &ix->running) {
+        struct index_job *job = job_of(link);
+        if (job->deadline_us != 0 && env_now_us(ix->options.env) >= job->deadline_us) {
+            atomic_store(&job->is_cancelled, true);
+        } else if (job->deadline_us != 0) {
+            watch_later(ix);
+        }
+    }
+}
+
+/* What a cancelled worker has found is incomplete. */
+static void fail_late(struct index_job *job)
+{
+    job->result.outcome = INDEX_FAILED;
+    buf_clear(&job->result.bytes, 0);
+    buf_printf(&job->result.bytes,
+               "ERR the search has taken more than %" PRIu32
+               " ms; narrow it, or raise --request-timeout",
+               job->question.work_ms);
+    buf_append_u8(&job->result.bytes, 0);
+}
+
 /* Checks take one worker between them. */
 static void start_ready(struct indexes *ix)
 {
@@ -116,6 +149,11 @@ static void start_ready(struct indexes *ix)
             list_remove(&job->link);
             list_append(&ix->running, &job->link);
             job->is_running = true;
+            if (job->question.work_ms > 0) {
+                job->deadline_us =
+                    env_now_us(ix->options.env) + (uint64_t)job->question.work_ms * MS_US;
+                watch_later(ix);
+            }
             store_visit_start(ix->options.store, &job->visit);
         }
     }
@@ -135,6 +173,8 @@ static void on_visited(struct store_visit *visit)
             if (job->check.sum != 0) {
                 condemn(job);
             }
+        } else if (atomic_load(&job->is_cancelled)) {
+            fail_late(job);
         }
         finish(job);
     }
@@ -188,6 +228,7 @@ struct index_job *indexes_ask(struct indexes *ix, const struct index_question *q
 
 void index_job_cancel(struct index_job *job)
 {
+    job->question.done = NULL;
     atomic_store(&job->is_cancelled, true);
     if (!job->is_running) {
         job_destroy(job);

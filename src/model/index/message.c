@@ -6,6 +6,7 @@ void search_order_append(struct buf *out, const struct search_order *order)
 {
     buf_append_u64(out, order->id);
     buf_append_u32(out, order->bytes_max);
+    buf_append_u32(out, order->work_ms);
     buf_append_u32(out, order->contents_max);
     buf_append_sized(out, order->contents_from);
     buf_append_bytes(out, order->args);
@@ -16,6 +17,7 @@ bool search_order_read(struct bytes bytes, struct search_order *out)
     struct decoder d = decoder_of(bytes);
     out->id = decode_u64(&d);
     out->bytes_max = decode_u32(&d);
+    out->work_ms = decode_u32(&d);
     out->contents_max = decode_u32(&d);
     out->contents_from = decode_sized(&d);
     out->args = d.rest;

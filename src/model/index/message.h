@@ -11,6 +11,7 @@
 struct search_order {
     uint64_t id;        /* of the index */
     uint32_t bytes_max; /* of the answer */
+    uint32_t work_ms;   /* A worker may spend so long on it. */
     /* Only so many hits get their contents, from this rank and key on. */
     uint32_t contents_max;
     struct bytes contents_from;

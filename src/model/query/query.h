@@ -23,7 +23,7 @@ enum clause_kind {
 enum text_match {
     MATCH_WHOLE,
     MATCH_PREFIX,
-    MATCH_PATTERN, /* The text is a pattern for glob_matches. */
+    MATCH_PATTERN, /* The text is a pattern for search_fits_pattern. */
     MATCH_FUZZY,
 };
 

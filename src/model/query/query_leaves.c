@@ -268,7 +268,7 @@ static struct bytes take_value(struct query_parser *p)
     if (parser_accept(p, "$")) {
         return parser_take_param(p);
     }
-    take_until(p, " \t\r\n,;|()[]{}");
+    take_until(p, " \t\r\n,;|()[]{}=");
     return buf_bytes(&p->word);
 }
 

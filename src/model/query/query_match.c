@@ -1,5 +1,4 @@
 /* This file judges an extract against a whole query. Nothing else decides what matches. */
-#include "base/glob.h"
 #include "model/query/query.h"
 
 struct judging {
@@ -23,7 +22,7 @@ static bool text_matches(const struct clause *c, struct bytes text)
     case MATCH_PREFIX:
         return bytes_has_prefix(text, c->text);
     case MATCH_PATTERN:
-        return glob_matches(c->text, text);
+        return search_fits_pattern(c->text, text);
     case MATCH_FUZZY:
         return search_is_near(c->text, text, c->edits);
     case MATCH_WHOLE:

@@ -185,6 +185,45 @@ static size_t decode_word(struct bytes word, int32_t out_points[SEARCH_WORD_BYTE
     return count;
 }
 
+static size_t behind_character(struct bytes text, size_t at)
+{
+    do {
+        at++;
+    } while (at < text.size && (text.data[at] & 0xc0u) == 0x80u);
+    return at;
+}
+
+/* After a mismatch, only the last star takes a further character. */
+bool search_fits_pattern(struct bytes pattern, struct bytes text)
+{
+    size_t star = 0; /* the place in the pattern behind it, or 0 */
+    size_t starred_to = 0;
+    size_t p = 0;
+    for (size_t at = 0; at < text.size;) {
+        int special = p < pattern.size ? pattern.data[p] : 0;
+        size_t literal = special == '\\' ? p + 1 : p;
+        if (special == '*') {
+            star = ++p;
+            starred_to = at;
+        } else if (special == '?') {
+            p++;
+            at = behind_character(text, at);
+        } else if (literal < pattern.size && pattern.data[literal] == text.data[at]) {
+            p = literal + 1;
+            at++;
+        } else if (star > 0) {
+            p = star;
+            at = starred_to = behind_character(text, starred_to);
+        } else {
+            return false;
+        }
+    }
+    while (p < pattern.size && pattern.data[p] == '*') {
+        p++;
+    }
+    return p == pattern.size;
+}
+
 /* This is Levenshtein's distance, row by row. It ends once a whole row is too far. */
 bool search_is_near(struct bytes a, struct bytes b, unsigned edits)
 {

@@ -34,6 +34,8 @@ bool search_next_word(struct bytes *inout_rest, struct buf *out);
 /* Folds the case of what `text` has from `from` on, and composes its accents. */
 void search_fold(struct buf *text, size_t from);
 struct bytes search_trim(struct bytes text);
+/* Unlike in base/glob.h, `?` stands for a whole character. Only `*` and `\` are special besides. */
+bool search_fits_pattern(struct bytes pattern, struct bytes text);
 /* Returns true if so many insertions, deletions or changes of characters make two words equal. */
 bool search_is_near(struct bytes a, struct bytes b, unsigned edits);
 

@@ -133,6 +133,7 @@ enum read_step shard_search(struct shard *s,
         struct index_question q = {order.args.size > 0 ? INDEX_SEARCH : INDEX_DESCRIBE,
                                    order.id,
                                    .text = s->args.list[1],
+                                   .work_ms = order.work_ms,
                                    .bytes_max = MIN(order.bytes_max, LIMIT_REPLY_VALUES_BYTES)};
         return ask(s, r, q, wall_ms);
     }
