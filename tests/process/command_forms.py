@@ -10,6 +10,7 @@ LIBRARY = """#!lua name=ways
 redis.register_function('attempt', function(keys, args) return redis.pcall(unpack(args)) end)
 redis.register_function{function_name='one', callback=function() return 1 end, flags={'no-writes'}}"""
 SPARE = "#!lua name=%s\nredis.register_function('%s', function() return 1 end)"
+SPARE_INDEX = "FT.CREATE spare PREFIX 1 rw: SCHEMA 1 TAG".split()
 DUMP_OF_ABC = bytes.fromhex("00036162630b00b0738d4ebced4b6b")
 KEYS_MAX = 3
 FILLINGS = {
@@ -90,6 +91,10 @@ FORMS = {
     "fcall": "one 2 K K",
     "fcall_ro": "one 2 K K",
     "fence": "L T",
+    "ft.create": "another PREFIX 1 rw: SCHEMA 1 TAG",
+    "ft.dropindex": "spare",
+    "ft.info": "spare",
+    "ft.search": "spare *",
     "function|delete": "spare",
     "function|load": "REPLACE LIBRARY",
     "geoadd": "K 2 2 2",
@@ -279,6 +284,8 @@ class Data:
         ]
 
     def fill(self) -> None:
+        # Each of these fails if no form has undone it.
+        self.admin.pipeline([["FT.DROPINDEX", "another"], SPARE_INDEX])
         commands: list[list[Any]] = [["MULTI"], ["FLUSHALL"]]
         for kind, text in FILLINGS.items():
             commands += [
@@ -302,6 +309,7 @@ class Data:
             [read, key] for key in keys for read in ("DUMP", "PEXPIRETIME")
         ]
         commands += [["FUNCTION", "LIST"], ["ACL", "LIST"], ["SESSION.LIST"], ["DBSIZE"]]
+        commands += [["FT._LIST"]]
         locks = [name for kind in ("lock", "absent") for name in self.names(kind)]
         are_held = [
             info is not None for info in self.admin.pipeline([["LOCK.INFO", n] for n in locks])

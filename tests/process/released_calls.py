@@ -4,7 +4,7 @@ import shlex
 from typing import Any
 
 from cluster import as_dict
-from command_forms import FILLINGS, LIBRARY, SPARE, Data, all_forms
+from command_forms import FILLINGS, LIBRARY, SPARE, SPARE_INDEX, Data, all_forms
 from lib import ROOT, Client, ReplyError, Server, wait_until
 from released import FOLDER, binary_of
 
@@ -39,6 +39,8 @@ def prepare(node: Server, client: Client, call: Call) -> list[Any]:
     if call[0].startswith(("evalsha", "fcall", "function")):
         commands += [["FUNCTION", "LOAD", "REPLACE", t] for t in (LIBRARY, SPARE % ("spare", "s"))]
         commands.append(["SCRIPT", "LOAD", "return"])
+    if call[0].startswith("ft."):
+        commands += [["FT.DROPINDEX", "another"], SPARE_INDEX]
     client.pipeline(commands)
     if "T" in call:
         words["T"] = client.call("LOCK.ACQUIRE", call[1], words["O"], "TTL", 600_000)[0]

@@ -106,9 +106,8 @@ def test_replies():
                 check_error(reply, wanted[1:], command)
             else:
                 check_eq(decoded(reply), json.loads(wanted), command)
-        check_eq(
-            [module[1] for module in client.call("MODULE", "LIST")], [b"ReJSON", b"bf"], "list"
-        )
+        modules = [module[1] for module in client.call("MODULE", "LIST")]
+        check_eq(modules, [b"ReJSON", b"bf", b"search"], "MODULE LIST")
 
 
 def test_limits_change_nothing():
