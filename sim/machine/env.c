@@ -114,9 +114,8 @@ uint64_t sim_env_wall_us(const struct sim_env *e)
 
 static uint64_t wall_us(struct env *env)
 {
-    struct sim_env *e = sim_env_of(env);
-    sim_env_check_loop(e, "wall_us");
-    return sim_env_wall_us(e);
+    sim_env_check_loop(sim_env_of(env), "wall_us");
+    return sim_env_wall_us(sim_env_of(env));
 }
 
 static uint64_t random_bits(struct env *env)

@@ -14,7 +14,7 @@ const struct command command_table_search[] = {
     {
         .name = "ft.create",
         SEARCH_COMMAND(PREPARE_INDEX_CREATE),
-        .arity = -2,
+        .arity = -4,
         .syntax = "index [ON type] [PREFIX count:int prefix ...] [LANGUAGE language] [STOPWORDS "
                   "count:int word ...] SCHEMA field ...",
         .flags = ALONE | COMMAND_WRITE,

@@ -111,7 +111,8 @@ static void write_info(struct buf *out, uint8_t resp, const struct gathering *g)
     resp_field_count(out, "hash_indexing_failures", g->failed);
     resp_field_count(out, "indexing", g->is_building ? 1 : 0);
     resp_write_bulk_text(out, "percent_indexed");
-    resp_write_double(out, resp, (double)(g->built_slots * 1000 / SLOT_COUNT) / 1000);
+    uint32_t per_mille = g->built_slots * 1000 / SLOT_COUNT;
+    resp_write_double(out, resp, (double)per_mille / 1000);
     resp_write_bulk_text(out, "gc_stats");
     resp_write_map(out, resp, COUNT_OF(gc_figures));
     write_zeros(out, gc_figures, COUNT_OF(gc_figures));

@@ -109,7 +109,7 @@ static enum status derive(struct store *s)
     struct store_derivation d = {s->deriving, rows, s->writing_back.count, &s->derived, s};
     enum status status = s->options.derive(s->options.owner, &d);
     mem_free(rows);
-    return status;
+    return status == STATUS_OK ? status : STATUS_IO; /* It could not be tried again. */
 }
 
 /* A write-back that is tried again keeps the rows that it has derived. */

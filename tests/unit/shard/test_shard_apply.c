@@ -327,7 +327,8 @@ TEST(rows_of_internal_commands_and_their_handlers_match)
     for (uint16_t id = 1; id < COMMAND_ID_COUNT; id++) {
         const struct command *command = command_by_id(id);
         bool is_internal = command->handler == NULL;
-        bool is_queued = id == COMMAND_ID_SCRIPTRUN || id == COMMAND_ID_LOCKREAD;
+        bool is_queued =
+            id == COMMAND_ID_SCRIPTRUN || id == COMMAND_ID_LOCKREAD || id == COMMAND_ID_SEARCH;
         bool needs_shard =
             COMMAND_ID_IS_CUT(id) || id == COMMAND_ID_FILL || id == COMMAND_ID_ZNODES;
         CHECK((command->argument != ARGUMENT_NONE) == is_internal);
