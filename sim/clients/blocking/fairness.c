@@ -454,9 +454,12 @@ static void serve(struct lineups *l)
     if (l->step.awaits_heir) {
         look_for_heir(l);
     }
+    /* The push and the waiter's pop are two commands, and each may wait behind locks. */
+    l->step.pending_us = l->pusher.is_busy ? l->world->now_us : l->step.pending_us;
+    uint64_t owed_us = MAX(l->step.pushed_us, l->step.pending_us);
     if (l->step.is_taken && !l->step.awaits_thief && !l->pusher.is_busy) {
         enter(l, LINEUPS_STANDING, dwell_us(l, 50));
-    } else if (fault_free_for(l->fault_free, l->step.pushed_us, PROMPT_US) != UINT64_MAX) {
+    } else if (fault_free_for(l->fault_free, owed_us, PROMPT_US) != UINT64_MAX) {
         world_fail(l->world,
                    "element %" PRIu32 " is not given to any waiter that is still there",
                    l->pusher.call.first_element);

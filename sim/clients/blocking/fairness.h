@@ -41,6 +41,7 @@ struct lineup_step {
     bool awaits_heir; /* No successor has been seen yet. */
     bool awaits_thief;
     bool is_taken;
+    uint64_t pending_us; /* The push was last seen unanswered then. */
 };
 
 struct lineups {
