@@ -88,6 +88,22 @@ def test_a_build_while_writes_go_on():
     verify(third, [library], 3)
 
 
+@long("src/model/index/", "src/planning/doctor/checks_servers.c")
+def test_the_doctor_shows_a_build():
+    node = Server().start()
+    words = " ".join(f"word{i}" for i in range(100))
+    with node.client() as client:
+        send(client, [("HSET", f"d:{i}", "t", words) for i in range(20_000)])
+        send(client, ["FT.CREATE i SCHEMA t TEXT"])
+
+        def is_shown():
+            return "indexes-building" in str(client.call("DOUGONG", "DOCTOR"))
+
+        wait_until(is_shown, 10, "the doctor shows the build")
+        wait_built(client, "i")
+        wait_until(lambda: not is_shown(), 10, "the finding ends")
+
+
 @long("src/model/index/", "src/storage/store/store_write_back.c")
 def test_a_search_sees_one_instant_under_writes():
     """A token moves between the keys of one group, whose vectors are cached."""
