@@ -91,6 +91,7 @@ static void nodes_init(struct run *r)
     for (unsigned i = 0; i < plan->nodes; i++) {
         struct sim_env_options options = plan->env;
         options.skew_ppm = plan->skew_ppm[i];
+        r->world.skew_ppm_most = MAX(r->world.skew_ppm_most, (uint64_t)imaxabs(options.skew_ppm));
         options.weight = plan->weights[i];
         options.zone = plan->zones[i];
         options.host = plan->hosts[i];

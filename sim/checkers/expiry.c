@@ -187,7 +187,8 @@ uint64_t expiry_spread_us(const struct world *world)
         return EXPIRY_ERROR_MS * MS_US;
     }
     uint64_t jumps_ms = (uint64_t)(world->clock_most_ms - world->clock_least_ms);
-    return jumps_ms * MS_US + world->now_us / 1000000u * 2 * DRIFT_PPM + ROUNDING_US;
+    uint64_t drift_ppm = MAX(DRIFT_PPM, world->skew_ppm_most);
+    return jumps_ms * MS_US + world->now_us * 2 * drift_ppm / 1000000u + ROUNDING_US;
 }
 
 void expiry_check(struct world *world, const struct history_key *key)

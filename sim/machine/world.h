@@ -89,6 +89,7 @@ struct world {
     uint64_t holds[HOLD_COUNT]; /* of the nodes that have ended */
     int64_t clock_least_ms;     /* the furthest that any clock has been set back or ahead */
     int64_t clock_most_ms;
+    uint64_t skew_ppm_most;  /* by which the rate of any clock is wrong */
     bool has_wrong_minority; /* Clocks have been wrong that those two do not count. */
     uint64_t time_right_us;  /* Commands that are sent from then on must meet the true time. */
     uint64_t spent_us;       /* when a disk last had no room even for deletions; 0 if never */
