@@ -390,8 +390,7 @@ static bool aborts_multi(struct bytes prepared)
 /* A transaction cannot change the catalog, and a tool that loads data decides about it itself. */
 static bool flushes_indexes(const struct session *session, const struct txn_command *c)
 {
-    return c->command->policy == COMMAND_ALL_GROUPS &&
-           command_flushes_indexes(c->command, c->args, c->arg_count, session->client.database) &&
+    return command_flushes_indexes(c->command, c->args, c->arg_count, session->client.database) &&
            !is_queued(session, c->command) && session->pipeline.pass == 0;
 }
 
@@ -597,8 +596,9 @@ static bool admit_and_start(struct session_request *r, const struct txn_command 
         session_relay_end(session);
         return reject(r, c);
     }
-    bool needs_preparation = stand_in != NULL || (c->command->flags & COMMAND_PREPARED) != 0 ||
-                             flushes_indexes(session, c);
+    bool needs_preparation =
+        stand_in != NULL || (c->command->flags & COMMAND_PREPARED) != 0 ||
+        (c->command->policy == COMMAND_ALL_GROUPS && flushes_indexes(session, c));
     return needs_preparation ? prepare_and_start(r, c) : start(r, c);
 }
 
