@@ -4,6 +4,7 @@
 #include "sim/plans/plan.h"
 
 #define REROUTE_PER_MILLE 400 /* share of the distant runs with random faults */
+#define LARGE_TIMEOUT_BYTES ((uint64_t)2 * MIB)
 #define REROUTE_PART 5u       /* of the weight of all other faults */
 #define FAULTS_US_MAX (24 * SECOND_US)
 /* A share of the limit may be in flight. Here that is one key, so each takes a round trip. */
@@ -129,6 +130,11 @@ void layout_pick(struct plan *plan, struct world *world, enum layout_kind wanted
         plan->env.election_timeout_ms = MAX(plan->env.election_timeout_ms, ms);
     }
     slow_down(plan, world);
+    /* An operator would not choose a timeout within which no large value can cross a link. */
+    if (plan->env.has_large_values && l->bytes_per_s > 0 && plan->env.request_timeout_ms > 0) {
+        uint32_t ms = (uint32_t)(LARGE_TIMEOUT_BYTES * SECOND_US / MS_US / l->bytes_per_s);
+        plan->env.request_timeout_ms = MAX(plan->env.request_timeout_ms, ms);
+    }
 }
 
 static unsigned place_of(const struct plan *plan, unsigned machine)
