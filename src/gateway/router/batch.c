@@ -116,6 +116,7 @@ void router_wait_for_leader(struct router *r, struct router_batch *b)
     }
     r->stats->holds[HOLD_RETRY] += subrequest_of(b->subrequests.next)->is_write;
     b->is_full = false;
+    b->has_waited = true;
     b->state = BATCH_STATE_WAITING;
     list_remove(&b->link);
     if (b->is_turned_away) {

@@ -151,19 +151,21 @@ bool router_drop_untouched(struct router *r, struct router_batch *b)
 {
     struct list *link = b->subrequests.next;
     const struct router_subrequest *first = container_of(link, struct router_subrequest, link);
-    if (!first->request->pipeline->is_dropped) {
+    const struct router_pipeline *p = first->request->pipeline;
+    bool is_late = b->has_waited && p->ends_with_client && (p->has_client_ended || p->is_dropped);
+    if (!p->is_dropped && !is_late) {
         return false;
     }
     while (link != &b->subrequests) {
         struct router_request *request =
             container_of(link, struct router_subrequest, link)->request;
         link = link->next;
-        if (is_untouched(request)) {
-            reached("router: dropped before its next attempt");
-            router_drop(r, request); /* dropping the last request releases the batch */
-        } else if (request->pipeline->ends_with_client) {
+        if (is_late) {
             reached("router: a write of a client that has gone is not sent again");
             give_up(r, request);
+        } else if (is_untouched(request)) {
+            reached("router: dropped before its next attempt");
+            router_drop(r, request); /* dropping the last request releases the batch */
         }
     }
     return list_is_empty(&b->subrequests);

@@ -203,6 +203,7 @@ struct router_batch {
     bool is_spent;          /* that write was refused even though it frees space */
     bool is_turned_away;    /* the leader refused this batch but may accept others */
     bool is_moved;          /* A subrequest got MOVED, so no later one can execute. */
+    bool has_waited;        /* for a leader */
     bool is_submitting;     /* inside the loop over shard_submit */
     bool is_following;      /* the reads run on the local follower (READ-7) */
     bool is_for_leader;     /* the local follower refused a read, so the leader must answer */

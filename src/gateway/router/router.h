@@ -97,9 +97,10 @@ struct router_pipeline {
     bool has_long_write;  /* in this round; the reply to a read of its value could not be kept */
     bool is_dropped;      /* nothing starts any more; other rooms may read this field */
     uint16_t pass;        /* The owner may set this; see entry_command.pass. */
-    bool ends_with_client; /* The owner may set this. Once it is dropped, not even a write is sent
-                              again. */
-    uint32_t writer;       /* The owner may set this; see router_options.wrote. */
+    /* The owner may set these two. With both, what has waited for a leader is not sent. */
+    bool ends_with_client;
+    bool has_client_ended;
+    uint32_t writer;           /* The owner may set this; see router_options.wrote. */
     uint64_t combines_from_us; /* The combiner leaves its pipelines alone until then. */
     uint32_t carriers_apart;   /* So many of its next pipelines share no carrier with others. */
     uint32_t joined_max;       /* most commands in the next JOINED round */

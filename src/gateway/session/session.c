@@ -88,7 +88,7 @@ void session_measure(struct session *session, uint64_t now_us)
 
 void session_end_input(struct session *session)
 {
-    session->has_ended = true;
+    session->has_ended = session->pipeline.has_client_ended = true;
     session_block_end_if_closed(session);
     session_mark_dirty(session);
 }

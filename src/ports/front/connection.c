@@ -483,9 +483,6 @@ static void on_ended(struct env_conn *conn)
         connection_end_spare_input(c);
     }
     session_end_input(&c->session);
-    if (c->session.pipeline.ends_with_client) {
-        session_close(&c->session);
-    }
 }
 
 static void on_broken(struct env_conn *conn)
