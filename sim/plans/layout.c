@@ -5,7 +5,7 @@
 
 #define REROUTE_PER_MILLE 400 /* share of the distant runs with random faults */
 #define LARGE_TIMEOUT_BYTES ((uint64_t)2 * MIB)
-#define REROUTE_PART 5u       /* of the weight of all other faults */
+#define REROUTE_PART 5u /* of the weight of all other faults */
 #define FAULTS_US_MAX (24 * SECOND_US)
 /* A share of the limit may be in flight. Here that is one key, so each takes a round trip. */
 #define CACHE_REQUEST_MS 10000u
