@@ -30,6 +30,7 @@ command_lib = static_library(
         'pubsub.c',
         'rights.c',
         'search.c',
+        'search_removal.c',
         'secret.c',
         'syntax.c',
         'table.c',

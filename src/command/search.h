@@ -12,4 +12,8 @@ bool command_flushes_indexes(const struct command *command,
                              size_t arg_count,
                              uint8_t database);
 
+/* These are the handlers of DELTYPED and UNDEFINE (search_removal.c). */
+enum command_result search_delete_typed(struct command_call *call);
+enum command_result search_undefine(struct command_call *call);
+
 #endif

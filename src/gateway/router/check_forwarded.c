@@ -352,11 +352,12 @@ bool router_is_good(struct router *r,
         return false; /* Its keys can be checked once this node has learned of the split. */
     }
     r->is_checking_old = c.range_version < r->options.slots->versions[group];
-    if (command->id == COMMAND_ID_MAPSWAP) {
+    if (command->id == COMMAND_ID_MAPSWAP || command->id == COMMAND_ID_UNDEFINE) {
         return group == 0 && are_args_good(r, group, command, &c, &reader) &&
                entry_is_read(&reader);
     }
-    if ((command->flags & COMMAND_INTERNAL) != 0 && command->id != COMMAND_ID_BANDSIZE) {
+    if ((command->flags & COMMAND_INTERNAL) != 0 && command->id != COMMAND_ID_BANDSIZE &&
+        command->id != COMMAND_ID_DELTYPED) {
         /* The trait would also let VERSIONS into the groups that a load has closed. */
         bool is_for_group = group > 0 || command_has_trait(command, TRAIT_IN_GROUP_0) ||
                             command->id == COMMAND_ID_VERSIONS;

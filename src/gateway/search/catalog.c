@@ -170,10 +170,9 @@ struct schema *search_find(struct routine *routine, unsigned key_uses)
     return NULL;
 }
 
-bool search_remove(struct routine *routine, struct bytes name)
+bool search_remove(struct routine *routine, struct bytes name, struct blob *definition)
 {
-    struct bytes none = bytes_of_text("");
-    return ask(routine, COMMAND_ID_HSETNX, none, none) && ask(routine, COMMAND_ID_HDEL, name, none);
+    return ask(routine, COMMAND_ID_UNDEFINE, name, blob_bytes(definition));
 }
 
 /* Several gateways may pass this at once, so a stored catalog can be a little larger. */
@@ -276,7 +275,8 @@ bool search_catalog_replace(struct routine *routine, struct bytes catalog)
     bool is_good = decode_catalog(routine, catalog, &wanted) && read_all(routine, &stored);
     omap_each(item, &stored) {
         routine_renew(routine);
-        is_good = is_good && (omap_has(&wanted, item.key) || search_remove(routine, item.key));
+        is_good = is_good &&
+                  (omap_has(&wanted, item.key) || search_remove(routine, item.key, item.value));
     }
     omap_each(item, &wanted) {
         struct bytes definition = blob_bytes(item.value);

@@ -14,7 +14,8 @@
 void search_tell_nodes(struct routine *routine);
 /* Returns the index of args[1], or NULL with an error reply, as for a user who may not use it. */
 struct schema *search_find(struct routine *routine, unsigned key_uses);
-MUST_CHECK bool search_remove(struct routine *routine, struct bytes name);
+/* Removes the index if it has this definition. routine->call.value then says whether it had. */
+MUST_CHECK bool search_remove(struct routine *routine, struct bytes name, struct blob *definition);
 
 /* gather.c */
 /* The answers of all groups add up to this. */
