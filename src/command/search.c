@@ -3,7 +3,6 @@
 
 #include "base/level.h"
 #include "command/command.h"
-#include "command/keys/scan.h"
 
 #define SEARCH_COMMAND(job)                                                                        \
     .preparation = (job), .handler = command_reply_prepared, .level = LEVEL_SEARCH,                \
@@ -90,13 +89,3 @@ const struct command command_table_search[] = {
 };
 
 const struct command command_flush_indexes = {.name = "flush", .preparation = PREPARE_INDEX_FLUSH};
-
-bool command_flushes_indexes(const struct command *command,
-                             const struct bytes *args,
-                             size_t arg_count,
-                             uint8_t database)
-{
-    return (command->id == COMMAND_ID_FLUSHALL ||
-            (command->id == COMMAND_ID_FLUSHDB && database == 0)) &&
-           scan_is_flush_mode(args, arg_count);
-}

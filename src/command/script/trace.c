@@ -5,6 +5,7 @@
 #include "base/protocol/resp_writer.h"
 #include "command/monitor_text.h"
 #include "command/pubsub.h"
+#include "command/search.h"
 
 /* No refusal and no message begins with this byte, which tells the two envelopes apart. */
 #define TRACE_MARK 0xffu
@@ -146,6 +147,8 @@ uint64_t script_trace_note(struct script_trace *t, const struct command_call *ca
         struct trace_record *count = count_of(t, command);
         count->calls++;
         count->failed += has_failed ? 1 : 0;
+        t->has_flushed |= !has_failed && call->level >= LEVEL_SEARCH &&
+                          command_flushes_indexes(command, call->database);
     }
     if ((t->parts & TRACE_LINES) != 0) {
         note_line(t, call);
@@ -183,6 +186,9 @@ void script_trace_wrap(struct script_trace *t, struct buf *reply, size_t reply_a
     }
     if ((t->parts & TRACE_READS) != 0) {
         end_record(t, begin_record(t, TRACE_ALL_READS));
+    }
+    if (t->has_flushed) {
+        end_record(t, begin_record(t, TRACE_FLUSH));
     }
     /* Being watched must not make a script fail. */
     if (t->records.size > 0 && before + t->records.size + 2 * (size_t)RESP_FRAME_BYTES_MAX <=
@@ -242,6 +248,7 @@ bool script_trace_take(struct bytes *records, struct trace_record *r)
         return size <= LIMIT_KEY_BYTES;
     case TRACE_ALL_READS:
     case TRACE_ANY_WRITE:
+    case TRACE_FLUSH:
         return true;
     }
     return false;

@@ -25,6 +25,7 @@ enum trace_record_type {
     /* From LEVEL_TRACED_WRITES on, these come with TRACE_READS. */
     TRACE_WRITE = 5,     /* `text` is a key that the script may have changed. */
     TRACE_ANY_WRITE = 6, /* It may have changed any key. */
+    TRACE_FLUSH = 7,     /* It has flushed database 0. This comes with TRACE_COUNTS. */
 };
 
 struct trace_record {
@@ -55,6 +56,7 @@ struct script_trace {
     struct omap reads;
     struct omap writes;
     bool names_writes;
+    bool has_flushed;
     uint32_t unshown_calls;
 };
 

@@ -310,14 +310,11 @@ static bool has_none(void *state,
     return !indexes_are_any(g->indexes) && !g->has_refresher;
 }
 
-/* A flush is the way out of a full disk, so it goes on if the catalog cannot be written then. */
+/* It has no reply unless it fails. Removals only free, so they pass a full disk. */
 static void flush(struct routine *routine)
 {
-    if (!search_catalog_replace(routine, (struct bytes){0}) &&
-        bytes_has_prefix(bytes_from(buf_bytes(&routine->out), 1),
-                         bytes_of_text(status_prefix(STATUS_NO_SPACE)))) {
-        buf_clear(&routine->out, 0);
-    }
+    bool is_done = search_catalog_replace(routine, (struct bytes){0});
+    ensure(is_done || routine->out.size > 0 || routine->all->is_stopped);
 }
 
 const struct service search_service = {

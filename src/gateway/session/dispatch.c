@@ -24,7 +24,6 @@
 #include "command/admin/config.h"
 #include "command/growth.h"
 #include "command/pubsub.h"
-#include "command/search.h"
 #include "command/uses.h"
 #include "gateway/session/internal.h"
 #include "gateway/txn/standby.h"
@@ -58,7 +57,12 @@ void session_on_routed(struct router_request *route)
         return;
     }
     stat_stage_add(&session->server->stats->stage_reply, now_us - r->started_us);
-    session_finish(r, now_us);
+    if (route->command->policy == COMMAND_ALL_GROUPS) {
+        session_flush_note(r, route->command, route->database, buf_bytes(&r->reply));
+    }
+    if (!r->has_flushed || !session_flush_delays(r)) {
+        session_finish(r, now_us);
+    }
     session_destroy_if_unused(session);
 }
 
@@ -387,13 +391,6 @@ static bool aborts_multi(struct bytes prepared)
     return script_is_refusal(prepared) && reply_kind_of(prepared) != REPLY_INVALID;
 }
 
-/* A transaction cannot change the catalog, and a tool that loads data decides about it itself. */
-static bool flushes_indexes(const struct session *session, const struct txn_command *c)
-{
-    return command_flushes_indexes(c->command, c->args, c->arg_count, session->client.database) &&
-           !is_queued(session, c->command) && session->pipeline.pass == 0;
-}
-
 /* Works like start. What MULTI refuses must not be prepared, because that would carry it out. */
 static bool prepare_and_start(struct session_request *r, const struct txn_command *c)
 {
@@ -403,9 +400,7 @@ static bool prepare_and_start(struct session_request *r, const struct txn_comman
     }
     /* CONFIG SET gets here because the password and the limit are the cluster's. */
     struct txn_command prepared = *c;
-    if (flushes_indexes(session, c)) {
-        prepared.command = &command_flush_indexes;
-    } else if ((c->command->flags & COMMAND_PREPARED) == 0) {
+    if ((c->command->flags & COMMAND_PREPARED) == 0) {
         bool sets_limit = config_limit_change(c->command, c->args, c->arg_count).named != 0;
         prepared.command = sets_limit ? &command_set_limit : &command_set_password;
     }
@@ -596,9 +591,7 @@ static bool admit_and_start(struct session_request *r, const struct txn_command 
         session_relay_end(session);
         return reject(r, c);
     }
-    bool needs_preparation =
-        stand_in != NULL || (c->command->flags & COMMAND_PREPARED) != 0 ||
-        (c->command->policy == COMMAND_ALL_GROUPS && flushes_indexes(session, c));
+    bool needs_preparation = stand_in != NULL || (c->command->flags & COMMAND_PREPARED) != 0;
     return needs_preparation ? prepare_and_start(r, c) : start(r, c);
 }
 

@@ -24,6 +24,7 @@ struct session_exec {
     size_t keyed;
     uint64_t *versions; /* current versions of the watched keys */
     uint64_t memory;
+    uint8_t database;    /* of a command outside MULTI */
     bool has_keyed_time; /* Its TIME commands run with its keys, and count as keyed. */
     bool is_awaited;     /* Its LOCAL commands may change the connection, so later commands wait. */
 };
@@ -199,13 +200,14 @@ static void run_local(struct session *session, const struct txn_command *c, stru
 }
 
 static void append_next(struct session_request *r,
-                        const struct command *command,
+                        const struct txn_command *c,
                         struct bytes *replies)
 {
     size_t size = 0;
     enum status status = resp_reply_size(*replies, &size);
     ensure(status == STATUS_OK);
-    buf_append_bytes(&r->reply, session_trace_unwrap(r, command, bytes_of(replies->data, size)));
+    session_flush_note(r, c->command, c->database, *replies);
+    buf_append_bytes(&r->reply, session_trace_unwrap(r, c->command, bytes_of(replies->data, size)));
     *replies = bytes_of(replies->data + size, replies->size - size);
 }
 
@@ -253,10 +255,12 @@ static void write_replies(struct session_exec *e)
         const struct txn_command *c = &e->commands[i];
         size_t before = r->reply.size;
         if (!is_local(e, c->command)) {
-            append_next(r, c->command, &replies);
+            append_next(r, c, &replies);
         } else if (local_bytes > LIMIT_REPLY_VALUES_BYTES) {
-            while (replies.size > 0) {
-                append_next(r, c->command, &replies); /* Their messages still count. */
+            for (; replies.size > 0; c++) {
+                if (!is_local(e, c->command)) {
+                    append_next(r, c, &replies); /* Their messages and flushes still count. */
+                }
             }
             write_too_large(&r->reply);
             session_relay_mute(r->session);
@@ -307,6 +311,7 @@ static void write_outcome(struct session_exec *e, enum txn_outcome outcome)
         if (own.size < reply->size) {
             buf_drop_front(reply, reply->size - own.size);
         }
+        session_flush_note(e->owner, e->owner->command, e->database, buf_bytes(reply));
         return;
     }
     switch (outcome) {
@@ -527,6 +532,7 @@ void session_multi_submit(struct session_request *r,
 {
     struct session *session = r->session;
     struct session_exec *e = create(r);
+    e->database = c->database;
     e->request = (struct txn_request){
         .commands = c,
         .command_count = 1,

@@ -256,8 +256,20 @@ void server_resume_publishers(struct server *s);
 struct bytes session_pubsub_unwrap(struct session_request *r, struct bytes reply);
 /* Notes in the request what its handlers have published or subscribed to. */
 void session_pubsub_note(struct session_request *r);
-/* Calls session_finish, now or once the other nodes know of that. */
+/* Calls session_finish, now or once the other nodes know of that and a flush is complete. */
 void session_pubsub_finish(struct session_request *r);
+/* Replaces the reply of a request that has run with UNKNOWNRESULT and this text. */
+void session_doubt_reply(struct session_request *r, const char *text);
+
+/* flush.c */
+/* Notes in the request if this reply says that the command has flushed database 0. */
+void session_flush_note(struct session_request *r,
+                        const struct command *command,
+                        uint8_t database,
+                        struct bytes reply);
+/* Removes the indexes after such a flush. If it returns true, session_pubsub_finish comes later. */
+bool session_flush_delays(struct session_request *r);
+void session_flush_destroy(struct session_flush *f);
 
 /* trace.c */
 /* Returns the parts of a trace that the connection's next script has to bring. */

@@ -12,6 +12,7 @@ session_lib = static_library(
         'dormant.c',
         'exec.c',
         'failures.c',
+        'flush.c',
         'foreign.c',
         'inquiry.c',
         'level.c',

@@ -94,6 +94,14 @@ struct bytes session_pubsub_unwrap(struct session_request *request, struct bytes
     return reply;
 }
 
+void session_doubt_reply(struct session_request *r, const char *text)
+{
+    /* The messages that have waited behind the reply are lost with it. */
+    r->session->client.must_close = r->session->client.must_close || r->held_bytes > 0;
+    buf_clear(&r->reply, REPLY_BYTES_KEPT);
+    resp_write_errorf(&r->reply, "%s %s", status_prefix(STATUS_OUTCOME_UNKNOWN), text);
+}
+
 static void on_settled(struct pubsub_waiter *waiter, bool is_in_time)
 {
     struct session_request *r = container_of(waiter, struct session_request, waiter);
@@ -103,13 +111,9 @@ static void on_settled(struct pubsub_waiter *waiter, bool is_in_time)
     session->pubsub.unsettled_cost -= r->published_cost;
     session->pubsub.held_bytes -= r->held_bytes;
     if (!is_in_time) {
-        /* The messages that have waited behind the reply are lost with it. */
-        session->client.must_close = session->client.must_close || r->held_bytes > 0;
-        buf_clear(&r->reply, REPLY_BYTES_KEPT);
-        resp_write_errorf(&r->reply,
-                          "%s the command was executed, but no majority of the nodes has "
-                          "confirmed its messages; some subscribers may not get them",
-                          status_prefix(STATUS_OUTCOME_UNKNOWN));
+        session_doubt_reply(r,
+                            "the command was executed, but no majority of the nodes has "
+                            "confirmed its messages; some subscribers may not get them");
     }
     session_finish(r, env_now_us(session->server->env));
     session_destroy_if_unused(session);
@@ -138,6 +142,9 @@ void session_pubsub_note(struct session_request *r)
 void session_pubsub_finish(struct session_request *r)
 {
     struct session *session = r->session;
+    if (r->has_flushed && session_flush_delays(r)) {
+        return;
+    }
     r->waiter.needs_majority = r->published_cost > 0;
     r->waiter.done = on_settled;
     if ((r->published_cost > 0 || session->pubsub.confirmation == r) &&
@@ -148,6 +155,7 @@ void session_pubsub_finish(struct session_request *r)
         session_mark_dirty(session);
         session_publish_pending(session);
     } else {
+        session->pubsub.held_bytes -= r->held_bytes;
         session_finish(r, env_now_us(session->server->env));
     }
 }

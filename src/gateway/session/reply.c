@@ -38,7 +38,9 @@ struct session_request *session_request_create(struct session *session)
     r->is_silent = false;
     r->starts_monitor = false;
     r->is_of_multi = false;
+    r->has_flushed = false;
     r->held_bytes = 0;
+    r->published_cost = 0;
     r->pending_before = session->pubsub.pending_total;
     r->tracked_read = 0;
     r->marks_keys = r->marks_late = false;
@@ -59,6 +61,7 @@ static void drop_transaction(struct session_request *r)
 void session_request_destroy(struct session_request *r)
 {
     drop_transaction(r);
+    session_flush_destroy(r->flush);
     session_tracking_drop_writes(r);
     session_audit_free(&r->audited);
     buf_deinit(&r->reply);

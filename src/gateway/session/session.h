@@ -24,6 +24,7 @@ struct session_request {
     const struct bytes *kept_args; /* all arguments, in the note; or NULL */
     struct session_exec *exec;     /* the request's transaction, or NULL */
     struct session_watch *watch;   /* the request's WATCH, or NULL */
+    struct session_flush *flush;   /* NULL unless it waits for the removal of the indexes */
     struct own_writes *own_writes; /* NULL unless its client tracks keys, and it writes */
     struct pubsub_waiter waiter;
     struct list audited;  /* the commands whose outcome the audit log awaits from it */
@@ -38,6 +39,7 @@ struct session_request {
     uint8_t scan_tag;   /* of such a SCAN without a slot (data/master_scans.h) */
     bool is_done;
     bool is_unsettled;   /* It waits only for the acknowledgements of other nodes. */
+    bool has_flushed;    /* It has flushed database 0, and has yet to see to the indexes. */
     bool marks_keys;     /* the keys that it reads are tracked */
     bool marks_late;     /* the keys that its scripts read are tracked once they are known */
     bool is_silent;      /* the reply is dropped because of CLIENT REPLY */

@@ -50,6 +50,8 @@ struct bytes session_trace_unwrap(struct session_request *r,
             command_stats_add_scripted(&session->server->command_stats, &record);
             session->server->stats->commands_processed += record.calls;
             audit_flush(session, &record);
+        } else if (record.type == TRACE_FLUSH) {
+            r->has_flushed = true;
         } else if (record.type == TRACE_LINE) {
             session_monitor_feed_line(session->server, record.text);
         } else if (record.type == TRACE_READ && awaits_reads) {

@@ -460,28 +460,12 @@ def test_commands_that_move_keys():
                 ("HSET d:4 g b", "5"),
                 ("HDEL d:5 g", ""),
                 (("EVAL", "redis.call('HSET', 'd:6', 'g', 'a')", 0), "6"),
-                (("EVAL", "redis.call('FLUSHDB')", 0), ""),
+                (("EVAL", "redis.call('DEL', 'd:4', 'd:5', 'd:6')", 0), ""),
             ]:
                 send(client, [command])
                 keys = [f"d:{digit}" for digit in wanted]
                 check_eq(found(reader, "i", "@g:{a}"), keys, f"after {command!r:.50}")
         check_error(client.call("SWAPDB", 0, 1), "ERR databases cannot be swapped", "SWAPDB")
-
-
-def test_a_flush_removes_the_indexes():
-    nodes = fresh_nodes()
-    with nodes[0].client() as client:
-        for commands, is_kept in [
-            (["MULTI", "FLUSHALL", "EXEC"], True),
-            (["SELECT 1", "FLUSHDB", "SELECT 0"], True),
-            (["FLUSHALL NONSENSE"], True),
-            (["FLUSHDB"], False),
-            (["SELECT 1", "FLUSHALL ASYNC", "SELECT 0"], False),
-        ]:
-            client.call(*"FT.CREATE i SCHEMA g TAG".split())
-            send(client, ["HSET k g a", "FT.SEARCH i *"])
-            client.pipeline([command.split() for command in commands])
-            check_eq(client.call("FT._LIST"), [b"i"] if is_kept else [], f"after {commands}")
 
 
 def test_a_flush_removes_an_index_that_was_just_created():
@@ -498,10 +482,12 @@ def test_a_search_has_each_earlier_write():
     keys = sorted(keys_of_all_groups(16).values())
     nodes = fresh_nodes()
     with nodes[0].client() as client, nodes[2].client() as reader:
-        send(client, ["FT.CREATE i PREFIX 1 key: SCHEMA n NUMERIC"])
+        create = "FT.CREATE i PREFIX 1 key: SCHEMA n NUMERIC"
+        send(client, [create])
         for n in range(sample_or_all(10, 300)):
             flush = ["FLUSHALL"] if n % 5 == 4 else []
             send(client, ["MULTI", *flush, *(("HSET", key, "n", n) for key in keys), "EXEC"])
+            send(client, [create] if flush else [])
             check_eq(found(reader, "i", f"@n:[{n}]"), keys, "after EXEC")
         ask = "FT.SEARCH", "i", "@n:[-1]", "LIMIT", 0, 0
         for order in "key", "strict":

@@ -1,12 +1,14 @@
 #!/usr/bin/env python3
-"""FT.DROPINDEX and flushes remove the indexes that they have and nothing else."""
+"""FT.DROPINDEX and flushes remove the indexes that they have found, and nothing else."""
 
 from concurrent.futures import ThreadPoolExecutor
 
 import helpers  # noqa: F401
 from cluster import keys_of_all_groups, shared_cluster
-from lib import check_eq, run
-from searching import send, wait_built
+from disks.test_quota import QuotaNode
+from lib import check_eq, long, run, wait_until
+from searching import found, send, wait_built
+from waiting import check_error
 
 CREATE = "FT.CREATE i PREFIX 1 d: SCHEMA g TAG"
 # DD deletes these group by group, which leaves others the time of 15 writes to come in between.
@@ -81,6 +83,73 @@ def test_dd_announces_its_deletions_on_any_node():
                 )
     with nodes[0].client() as client:
         send(client, [("CONFIG", "SET", "notify-keyspace-events", "")])
+
+
+def script(text):
+    return "EVAL", f"local call, try = redis.call, redis.pcall {text}", 0
+
+
+FLUSHES = [
+    ["FLUSHDB"],
+    ["SELECT 1", "FLUSHALL ASYNC", "SELECT 0"],
+    ["MULTI", "FLUSHALL", "EXEC"],
+    ["SELECT 1", "MULTI", "SELECT 0", "FLUSHDB", "PUBLISH c m", "EXEC"],
+    [script("call('FLUSHALL')")],
+    [script("call('FLUSHDB') error('afterwards')")],
+    ["SELECT 1", script("call('SELECT', 0) call('FLUSHDB')"), "SELECT 0"],
+    ["MULTI", script("call('FLUSHDB')"), "EXEC"],
+]
+OTHERS = [
+    ["SELECT 1", "FLUSHDB", "SELECT 0"],
+    ["FLUSHALL NONSENSE"],
+    ["MULTI", "FLUSHALL NONSENSE", "EXEC"],
+    ["MULTI", "FLUSHALL", "DISCARD"],
+    ["MULTI", "SELECT 1", "FLUSHDB", "SELECT 0", "EXEC"],
+    ["WATCH w", "SET w 1", "MULTI", "FLUSHALL", "EXEC"],
+    ["MULTI STRICT", "FLUSHALL", "SET w x", "INCR w", "EXEC"],
+    [script("call('SELECT', 1) call('FLUSHDB')")],
+    [script("try('FLUSHALL', 'NONSENSE')")],
+]
+
+
+def flush_and_create(client, commands):
+    """Returns the reply to an FT.CREATE that is pipelined behind the commands."""
+    calls = [c.split() if isinstance(c, str) else c for c in [*commands, CREATE]]
+    return client.pipeline(calls)[-1]
+
+
+def test_just_a_flush_of_database_0_removes_the_indexes():
+    for groups in 1, 16:
+        with shared_cluster(groups).nodes[0].client() as client:
+            for commands in FLUSHES:
+                send(client, ["FT.CREATE other SCHEMA g TAG", "HSET d:1 g a"])
+                check_eq(
+                    flush_and_create(client, commands),
+                    "OK",
+                    f"FT.CREATE after {commands}",
+                )
+                check_eq(
+                    client.call("FT._LIST"), [b"i"], f"the indexes after {commands}"
+                )
+            send(client, ["HSET d:2 g a"])
+            for commands in OTHERS:
+                check_error(
+                    flush_and_create(client, commands), "Index already", str(commands)
+                )
+            check_eq(found(client, "i", "*"), ["d:2"], "the documents")
+
+
+@long("src/gateway/session/flush.c", "src/command/search_removal.c")
+def test_a_full_disk_lets_indexes_go():
+    node = QuotaNode("write", ".sst").start()
+    with node.client() as client:
+        send(client, [CREATE, "FT.CREATE j SCHEMA g TAG"])
+        node.switch.touch()
+        writes = (client.call("SET", key, "x" * 100_000) for key in range(1 << 30))
+        wait_until(lambda: next(writes).startswith("MISCONF"), 60, "writes are refused")
+        check_eq(client.call("FT.DROPINDEX", "j"), "OK", "FT.DROPINDEX")
+        check_eq(client.call("FLUSHALL"), "OK", "FLUSHALL")
+        check_eq(client.call("FT._LIST"), [], "the indexes")
 
 
 if __name__ == "__main__":

@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """Indexes stay right through builds, splits, snapshots, backups, damage and a lack of room."""
 
-import itertools
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -160,6 +159,8 @@ def test_splits():
         first.call("EVAL", "redis.call('FLUSHALL')", 0)
         for library in both:
             library.documents.clear()
+            with first.client() as client:
+                library.create(client)
         change(first, both)
         verify(third, both)
         cluster.stop_all()
@@ -231,7 +232,7 @@ def test_a_missing_group_is_an_error():
         cluster.nodes[number - 1].kill()
     node = cluster.living()[0]
     check_eq(settled(node, "FT._LIST"), [b"i"], "the catalog")
-    for command in "FT.SEARCH i *", "FT.INFO i", "KEYS d:*", "FT.DROPINDEX i DD":
+    for command in "FT.SEARCH i *", "FT.INFO i", "KEYS d:*", "FT.DROPINDEX i DD", "FLUSHALL":
         reply = node.call(*command.split())
         check(isinstance(reply, ReplyError) and reply.startswith(TRANSIENT), f"{command}: {reply}")
     cluster.nodes[min(gone) - 1].start()
@@ -462,13 +463,13 @@ def test_a_bulk_of_deletions_keeps_the_index():
 def test_a_kill_amid_rows_that_are_stored_ahead():
     """The deletion waits behind them, so the kill may or may not undo it."""
     writes = [("HSET", i, "t", "all " + words(i * 4000, 4000)) for i in range(200)]
-    for flush, seconds in itertools.product([[], ["FLUSHALL"]], [0.5, 1.5]):
+    for seconds in 0.5, 1.5:
         with contained([256], 1) as cluster:
             node = cluster.nodes[0]
             with node.client(200) as client:
                 send(client, ["FT.CREATE i SCHEMA t TEXT"])
                 wait_built(client, "i")
-                send(client, ["MULTI", *flush, *writes, "EXEC"])
+                send(client, ["MULTI", *writes, "EXEC"])
                 client.send(client.encode("DEL", *range(1, 200, 2)))
                 time.sleep(seconds)
                 node.kill()
@@ -476,8 +477,8 @@ def test_a_kill_amid_rows_that_are_stored_ahead():
                 wait_built(client, "i")
                 wanted = sorted(key.decode() for key in client.call("KEYS", "[0-9]*"))
                 check(len(wanted) in (100, 200), f"{len(wanted)} keys")
-                check_eq(found(client, "i", "all"), wanted, f"{flush} and {seconds} s")
-                check_eq(found(client, "i", "*"), wanted, f"all after {flush} and {seconds} s")
+                check_eq(found(client, "i", "all"), wanted, f"after {seconds} s")
+                check_eq(found(client, "i", "*"), wanted, f"all after {seconds} s")
                 check_eq(int(index_info(client, "i")["num_docs"]), len(wanted), "num_docs")
 
 

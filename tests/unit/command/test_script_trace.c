@@ -77,5 +77,5 @@ TEST(damaged_records_are_refused)
     }
     CHECK(!count_records(bytes_of("\2\1\0\0\0\n", 6), counts));
     CHECK(!count_records(bytes_of("\1\1\0\0\0x", 6), counts));
-    CHECK(!count_records(bytes_of("\7\0\0\0\0", 5), counts));
+    CHECK(!count_records(bytes_of("\10\0\0\0\0", 5), counts));
 }

@@ -1,0 +1,79 @@
+/*
+ * A flush of database 0 removes the indexes, as it does in Redis. They go after the keys, so that a
+ * refused flush has changed nothing. The request stays unanswered meanwhile, which also holds back
+ * the FT commands behind it (INDEX-8).
+ */
+#include "base/level.h"
+#include "base/mem.h"
+#include "base/protocol/resp_writer.h"
+#include "command/search.h"
+#include "gateway/session/internal.h"
+
+struct session_flush {
+    struct routine_request request;
+    struct session_request *owner;
+};
+
+void session_flush_note(struct session_request *r,
+                        const struct command *command,
+                        uint8_t database,
+                        struct bytes reply)
+{
+    if (command_flushes_indexes(command, database) && bytes_has_prefix(reply, bytes_of_text("+"))) {
+        r->has_flushed = true;
+    }
+}
+
+void session_flush_destroy(struct session_flush *f)
+{
+    if (f != NULL) {
+        routine_cancel(&f->request);
+        buf_deinit(&f->request.prepared);
+        mem_free(f);
+    }
+}
+
+/* The routine's own error would say that nothing was executed. */
+static void conclude(struct session_request *r)
+{
+    if (r->flush->request.prepared.size > 0) {
+        session_doubt_reply(r,
+                            "the command was executed and the keys were flushed, but indexes may "
+                            "be left; see FT._LIST");
+    }
+    session_flush_destroy(r->flush);
+    r->flush = NULL;
+}
+
+static void on_removed(struct routine_request *request)
+{
+    struct session_request *r = container_of(request, struct session_flush, request)->owner;
+    struct session *session = r->session;
+    conclude(r);
+    session_pubsub_finish(r);
+    session_destroy_if_unused(session);
+}
+
+bool session_flush_delays(struct session_request *r)
+{
+    const struct server *s = r->session->server;
+    r->has_flushed = false;
+    /* A tool that loads data decides about the indexes itself. */
+    if (r->session->pipeline.pass != 0 || s->level < LEVEL_SEARCH) {
+        return false;
+    }
+    r->flush = mem_alloc_zero(sizeof *r->flush);
+    r->flush->owner = r;
+    r->flush->request.done = on_removed;
+    buf_init(&r->flush->request.prepared, BUF_UNBOUNDED);
+    struct bytes name = bytes_of_text(command_flush_indexes.name);
+    if (!routine_prepare(s->options.routines,
+                         &r->flush->request,
+                         &command_flush_indexes,
+                         &name,
+                         1)) {
+        return true;
+    }
+    conclude(r);
+    return false;
+}
