@@ -72,14 +72,16 @@ def test_nobody_waits_for_reads_of_others() -> None:
         node.gate.unlink()
         check_eq(client.read(), "OK", "a write whose old row is not in memory")
 
+    # The node reads its own metadata with the workers of the writes. Such a read may have met the
+    # gate of the readers, so all those workers are free only once that is open.
+    gate_of_readers.unlink()
+    check_eq({reader.read() for reader in readers}, {VALUE}, "what the readers get")
+
     node.gate.touch()
     client.send(b"".join(Client.encode(*write) for write in writes(WRITTEN_TOGETHER)))
     node.await_all_workers("the old rows of writes that come together are read together")
     node.gate.unlink()
     check_eq({client.read() for _ in WRITTEN_TOGETHER}, {"OK"}, "writes that came together")
-
-    gate_of_readers.unlink()
-    check_eq({reader.read() for reader in readers}, {VALUE}, "what the readers get")
     check_eq(node.stop(), 0, "exit status")
 
 
