@@ -279,10 +279,13 @@ void store_queue_add(struct store_fetch *f)
     }
 }
 
+/* The new queue may have been idle since the disk got slow, which the old one has just seen. */
 void store_fetch_hurry(struct store_fetch *f)
 {
     ensure(f->is_running && !f->is_seek);
     if (f->keys_taken < f->count && !f->store->has_stopped_fetching) {
+        struct store_queue *to = &f->store->queues[STORE_PRIORITY_APPLY];
+        to->job_keys = MIN(to->job_keys, f->store->queues[f->priority].job_keys);
         list_remove(&f->queued);
         f->priority = STORE_PRIORITY_APPLY;
         store_queue_add(f);

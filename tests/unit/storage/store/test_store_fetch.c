@@ -241,6 +241,29 @@ TEST(slow_or_large_reads_get_a_job_each)
     }
 }
 
+TEST(slow_reads_keep_a_job_each_when_they_are_hurried)
+{
+    struct world w;
+    world_init_quick(&w);
+    w.fetch.priority = STORE_PRIORITY_APPLY;
+    for (unsigned i = 0; i < 8; i++) {
+        start_fetch(&w, STORE_READ_KEYS_MAX, STORE_READ_KEYS_MAX);
+        fake_env_run_all(&w.env);
+    }
+    CHECK_EQ(w.store.queues[STORE_PRIORITY_APPLY].job_keys, STORE_READ_KEYS_MAX);
+    disk.read_us = STORE_READ_JOB_US;
+    w.fetch.priority = STORE_PRIORITY_AHEAD;
+    start_fetch(&w, 20, 20);
+    fake_env_run_all(&w.env);
+    start_fetch(&w, 20, 20);
+    CHECK_EQ(w.env.job_count, STORE_AHEAD_MAX);
+    store_fetch_hurry(&w.fetch);
+    CHECK_EQ(w.env.job_count, STORE_AHEAD_MAX + STORE_APPLY_MAX);
+    fake_env_run_all(&w.env);
+    CHECK_EQ(disk.reads, 20u);
+    world_deinit(&w);
+}
+
 /* STORE-9 */
 TEST(only_a_long_fetch_lets_others_pass)
 {
