@@ -114,13 +114,16 @@ void row_combined(struct plan *plan, struct prng *p)
 /*
  * Large transactions take turns at the whole database, for a round trip to each group (PIECE-6).
  * The commands of waiters and stream clients must be answered promptly, so they fit into one piece,
- * as they do on real nodes. With many groups at a distance so do most deals.
+ * as they do on real nodes. At a distance a turn takes some twenty round trips, and a client that
+ * gives up leaves its transaction in the line. So with many groups or many kinds of clients, most
+ * commands of all clients fit, or the line would grow for as long as they ask.
  */
 void row_pieces(struct plan *plan, struct prng *p)
 {
     bool has_many = plan_has(plan, WITH(MANY_GROUPS));
+    bool is_busy = has_many || plan_crowd(plan) > 4;
     uint64_t least = has_many ? 2 : 1;
-    if (plan_has(plan, WITH(STREAMS)) || (has_many && plan->layout.kind > LAYOUT_ZONES)) {
+    if (plan_has(plan, WITH(STREAMS)) || (is_busy && plan->layout.kind > LAYOUT_ZONES)) {
         least = 6;
     } else if (plan_has(plan, WITH(WAITERS))) {
         least = 3;
