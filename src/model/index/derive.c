@@ -167,13 +167,14 @@ static void take_changes(struct deriving *d)
     }
 }
 
-static void derive_partition(struct deriving *d, const struct indexes *ix, struct partition *p)
+static void derive_partition(struct deriving *d, struct partition *p)
 {
     d->partition = p;
     d->maker.number = p->number;
     d->reader.home = p->home;
-    if (p->next.built_to < PLACE_END && ix->builds_now && d->built_bytes < ix->options.step_bytes) {
-        build(d, ix->options.step_bytes);
+    uint64_t step_bytes = d->ix->options.step_bytes;
+    if (p->next.built_to < PLACE_END && d->ix->builds_now && d->built_bytes < step_bytes) {
+        build(d, step_bytes);
     }
     take_changes(d);
 }
@@ -194,7 +195,7 @@ enum status indexes_derive(struct indexes *ix, struct store_derivation *batch)
         row_maker_init(&d.maker, index->schema);
         list_each(link, &index->partitions) {
             if (!partition_of(link)->next.is_lost) {
-                derive_partition(&d, ix, partition_of(link));
+                derive_partition(&d, partition_of(link));
             }
         }
         row_maker_deinit(&d.maker);
