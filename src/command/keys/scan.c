@@ -464,7 +464,7 @@ static enum command_result bandsize_run(struct command_call *call)
 }
 
 /* A flush takes constant time here, so ASYNC and SYNC are equivalent. */
-bool scan_is_flush_mode(const struct bytes *args, size_t arg_count)
+static bool is_flush_mode(const struct bytes *args, size_t arg_count)
 {
     return arg_count == 1 || (arg_count == 2 && (bytes_equal_nocase(args[1], "async") ||
                                                  bytes_equal_nocase(args[1], "sync")));
@@ -472,7 +472,7 @@ bool scan_is_flush_mode(const struct bytes *args, size_t arg_count)
 
 static enum command_result flushdb_run(struct command_call *call)
 {
-    if (!scan_is_flush_mode(call->args, call->arg_count)) {
+    if (!is_flush_mode(call->args, call->arg_count)) {
         return command_fail(call, ERROR_SYNTAX);
     }
     view_flush(call->view);
@@ -481,7 +481,7 @@ static enum command_result flushdb_run(struct command_call *call)
 
 static enum command_result flushall_run(struct command_call *call)
 {
-    if (!scan_is_flush_mode(call->args, call->arg_count)) {
+    if (!is_flush_mode(call->args, call->arg_count)) {
         return command_fail(call, ERROR_SYNTAX);
     }
     for (unsigned database = 0; database < LIMIT_DATABASES; database++) {

@@ -57,7 +57,4 @@ enum command_result scan_walk_too_many(struct buf *reply);
 /* Returns the SCAN command, from which the router builds cluster scans. */
 const struct command *scan_command(void);
 
-/* Returns true if these are sound arguments of FLUSHDB or FLUSHALL. */
-bool scan_is_flush_mode(const struct bytes *args, size_t arg_count);
-
 #endif
