@@ -116,6 +116,8 @@
 #define LIMIT_POSTED_KEY_BYTES (32u * MIB)
 /* Limits the arguments of FT.SEARCH. */
 #define LIMIT_SEARCH_BYTES MIB
+/* Limits the keys of an index that a transaction changes before it searches that index. */
+#define LIMIT_SEARCH_PENDING_BYTES (16u * MIB)
 /* Limits how deeply the clauses of a query nest. */
 #define LIMIT_QUERY_DEPTH 128u
 /* Limits the clauses of a query. A parameter counts once more for each 128 bytes, at each use. */

@@ -69,6 +69,7 @@ enum command_policy {
     COMMAND_CLUSTER_SCAN,   /* on the gateway, which SCANs one group after another */
     COMMAND_LOCKER,         /* on the gateway's locker, after the handler has parsed it (locks.h) */
     COMMAND_CHANGE_FEED,    /* on the gateway's change feed, likewise (changes.h) */
+    COMMAND_BY_INDEX,       /* in its routine; within a transaction, under a lock on the database */
 };
 
 enum command_merge {
@@ -401,7 +402,7 @@ static inline bool command_has_trait(const struct command *command, enum interna
 static inline bool command_is_of_databases(const struct command *command)
 {
     return command->policy == COMMAND_ALL_GROUPS || command->policy == COMMAND_BY_CURSOR ||
-           command->policy == COMMAND_CLUSTER_SCAN;
+           command->policy == COMMAND_CLUSTER_SCAN || command->policy == COMMAND_BY_INDEX;
 }
 
 /* Each family of commands has its own table, which ends with a NULL name. */

@@ -2,12 +2,19 @@
 #include "command/search.h"
 
 #include "base/level.h"
+#include "base/protocol/resp_writer.h"
 #include "command/command.h"
+#include "model/query/arguments.h"
 
 #define SEARCH_COMMAND(job)                                                                        \
-    .preparation = (job), .handler = command_reply_prepared, .level = LEVEL_SEARCH,                \
-    .section = SECTION_SEARCH, .since = "8.0.0"
-#define ALONE (COMMAND_PREPARED | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI)
+    .preparation = (job), .level = LEVEL_SEARCH, .section = SECTION_SEARCH, .since = "8.0.0"
+#define READS                                                                                      \
+    .handler = command_run_by_index, .policy = COMMAND_BY_INDEX,                                   \
+    .flags = COMMAND_PREPARED | COMMAND_READ
+/* The definitions are in the metadata group, which takes part in no transaction. */
+#define DEFINES                                                                                    \
+    .handler = command_reply_prepared,                                                             \
+    .flags = COMMAND_PREPARED | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI | COMMAND_WRITE
 
 const struct command command_table_search[] = {
     {
@@ -16,7 +23,7 @@ const struct command command_table_search[] = {
         .arity = -4,
         .syntax = "index [ON type] [PREFIX count:int prefix ...] [LANGUAGE language] [STOPWORDS "
                   "count:int word ...] SCHEMA field ...",
-        .flags = ALONE | COMMAND_WRITE,
+        DEFINES,
         .complexity = "O(N) in the background, where N is the number of keys",
         .summary = "Create an index of hashes or JSON documents",
     },
@@ -28,7 +35,7 @@ const struct command command_table_search[] = {
             "index query [NOCONTENT] [VERBATIM] [RETURN count:int field ...] [SORTBY name [ASC | "
             "DESC]] "
             "[LIMIT offset:int num:int] [PARAMS nargs:int <param value> ...] [DIALECT dialect:int]",
-        .flags = ALONE | COMMAND_READ,
+        READS,
         .complexity = "O(N) where N is the number of documents that match the rarest clause",
         .summary = "Find documents by tag, number, word, place or vector",
     },
@@ -37,7 +44,7 @@ const struct command command_table_search[] = {
         SEARCH_COMMAND(PREPARE_INDEX_INFO),
         .arity = 2,
         .syntax = "index",
-        .flags = ALONE | COMMAND_READ,
+        READS,
         .complexity = "O(1)",
         .summary = "Describe an index, and how far it is built",
     },
@@ -47,7 +54,7 @@ const struct command command_table_search[] = {
         .arity = -2,
         .arity_max = 3,
         .syntax = "index [DD]",
-        .flags = ALONE | COMMAND_WRITE,
+        DEFINES,
         .also_in = CATEGORY_DANGEROUS,
         .complexity = "O(1), or with DD O(N) where N is the number of documents",
         .summary = "Remove an index, and with DD its documents",
@@ -56,7 +63,7 @@ const struct command command_table_search[] = {
         .name = "ft._list",
         SEARCH_COMMAND(PREPARE_INDEX_LIST),
         .arity = 1,
-        .flags = ALONE | COMMAND_READ,
+        READS,
         .complexity = "O(N) where N is the number of indexes",
         .summary = "List the names of all indexes",
     },
@@ -89,3 +96,12 @@ const struct command command_table_search[] = {
 };
 
 const struct command command_flush_indexes = {.name = "flush", .preparation = PREPARE_INDEX_FLUSH};
+
+void search_write_unknown(struct buf *reply, const struct command *command, struct bytes name)
+{
+    if (command->preparation == PREPARE_SEARCH) {
+        resp_write_errorf(reply, "ERR %.*s: no such index", SEARCH_QUOTE(name));
+    } else {
+        resp_write_error(reply, SEARCH_UNKNOWN_INDEX);
+    }
+}

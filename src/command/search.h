@@ -12,6 +12,14 @@ static inline bool command_flushes_indexes(const struct command *command, uint8_
            (command->id == COMMAND_ID_FLUSHDB && database == 0);
 }
 
+/* Clients know this error by its whole text. */
+#define SEARCH_UNKNOWN_INDEX "Unknown index name"
+
+/* Writes the error that this command gives for an index that does not exist. */
+void search_write_unknown(struct buf *reply, const struct command *command, struct bytes name);
+/* This is the handler of the commands that only read (search_within.c). */
+enum command_result command_run_by_index(struct command_call *call);
+
 /* These are the handlers of DELTYPED and UNDEFINE (search_removal.c). */
 enum command_result search_delete_typed(struct command_call *call);
 enum command_result search_undefine(struct command_call *call);

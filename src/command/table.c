@@ -600,7 +600,7 @@ static void check_policy(const struct command *c)
 {
     bool is_keyed = c->policy == COMMAND_ONE_SHARD || c->policy == COMMAND_FAN_OUT_BY_KEY;
     bool is_here = c->policy == COMMAND_LOCAL || c->policy == COMMAND_LOCKER ||
-                   c->policy == COMMAND_CHANGE_FEED;
+                   c->policy == COMMAND_CHANGE_FEED || c->policy == COMMAND_BY_INDEX;
     bool is_shard = !is_here && c->policy != COMMAND_CLUSTER_SCAN;
     bool is_merged = c->policy == COMMAND_FAN_OUT_BY_KEY || c->policy == COMMAND_ALL_GROUPS;
     bool reads = (c->flags & COMMAND_READ) != 0;
@@ -630,6 +630,9 @@ static void check_policy(const struct command *c)
     case COMMAND_LOCKER:
     case COMMAND_CHANGE_FEED:
         ensure((c->flags & COMMAND_NO_MULTI) != 0 && (c->flags & COMMAND_NO_SCRIPT) != 0);
+        break;
+    case COMMAND_BY_INDEX:
+        ensure(reads && (c->flags & COMMAND_PREPARED) != 0);
         break;
     case COMMAND_BY_CURSOR:
         ensure(reads && command_arity_min(c) > 1); /* the cursor is args[1] */

@@ -320,6 +320,7 @@ static void create_txn(struct node *node)
         .groups = node->groups,
         .level = &node->cluster.level,
         .scripts = &node->scripts,
+        .routines = &node->routines,
         .settings = &node->settings,
         .may_have_lost = &node->cluster.may_have_lost,
         .piece_keys = node->options.piece_keys,

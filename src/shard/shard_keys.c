@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "command/keys/scan.h"
 #include "model/format/script_message.h"
+#include "model/index/message.h"
 #include "model/keyspace/effects.h"
 #include "shard/txn/internal.h"
 #include "shard/upkeep/recovery.h"
@@ -454,8 +455,7 @@ static void add_databases(const struct command *command,
         databases->read |= ((1u << DATABASES_STORED) - 1) & ~(1u << DATABASE_HOLDERS);
         return;
     }
-    if ((command->handler == NULL && command->id != COMMAND_ID_SEARCH) ||
-        command->keys.first != 0) {
+    if (command->handler == NULL || command->keys.first != 0) {
         return;
     }
     if ((command->flags & COMMAND_WRITE) != 0) {
@@ -496,6 +496,9 @@ struct shard_databases shard_databases(struct shard *s, const struct shard_comma
     if (c->command->argument == ARGUMENT_HISTORY) {
         databases.read =
             shard_history_awaits_votes(s->args.list[1]) ? (1u << LIMIT_DATABASES) - 1 : 0;
+    } else if (c->command->argument == ARGUMENT_SEARCH) {
+        struct search_order order; /* That of a transaction has the locks already. */
+        databases.read = search_order_read(s->args.list[1], &order) && order.locks.size == 0;
     } else if (c->command->argument != ARGUMENT_WORK) {
         add_databases(c->command, c->head.database, &databases);
     } else if (txn_work_open(s->args.list[1], &work) == STATUS_OK) {

@@ -423,6 +423,7 @@ static enum command_result run(struct command_call *call,
     struct sandbox_host *host = &e.script.host;
     enum sandbox_result result = SANDBOX_STOPPED;
     size_t reply_at = call->reply->size;
+    runner->rights = rights;
     buf_init(&e.messages, BUF_UNBOUNDED);
     buf_init(&e.fenced, BUF_UNBOUNDED);
     buf_init(&e.denials, BUF_UNBOUNDED);

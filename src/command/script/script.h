@@ -104,6 +104,15 @@ struct script_runner {
     struct scripts *scripts;
     /* Runs a command on keys that the script has called. NOT_CACHED stops the script. */
     enum command_result (*run)(struct script_runner *r, struct command_call *call);
+    /*
+     * Has the command's routine carried out under the locks of the transaction, and appends its
+     * reply. False means NOT_CACHED. Only a gateway has this, for COMMAND_BY_INDEX.
+     */
+    bool (*consult)(struct script_runner *r,
+                    const struct command_call *call,
+                    struct bytes brief,
+                    struct buf *out);
+    struct bytes rights; /* of the user of the running command, for consult */
     /* Is asked wherever Redis would answer OOM above maxmemory. It may be NULL. */
     bool (*is_out_of_memory)(struct script_runner *r, const struct command_call *call);
     /*

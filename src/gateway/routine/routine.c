@@ -80,6 +80,8 @@ static void routine_destroy(struct routine *routine)
     call_deinit(&routine->call);
     buf_deinit(&routine->arg_bytes);
     buf_deinit(&routine->rights);
+    buf_deinit(&routine->locks);
+    buf_deinit(&routine->brief);
     mem_free(routine->args);
     mem_free(routine);
 }
@@ -300,7 +302,7 @@ static struct routine *routine_create(struct routines *all, routine_fn run)
     buf_init(&routine->out, BUF_UNBOUNDED);
     buf_init(&routine->answer, BUF_UNBOUNDED);
     buf_init(&routine->arg_bytes, BUF_UNBOUNDED);
-    buf_init(&routine->rights, BUF_UNBOUNDED);
+    routine->rights = routine->locks = routine->brief = buf_empty(BUF_UNBOUNDED);
     call_init(&routine->call, on_called);
     list_append(&all->list, &routine->link);
     all->count++;
@@ -373,6 +375,8 @@ bool routine_prepare(struct routines *all,
     r->routine->pass = r->pass;
     r->routine->database = r->database;
     buf_append_bytes(&r->routine->rights, r->rights);
+    buf_append_bytes(&r->routine->locks, r->locks);
+    buf_append_bytes(&r->routine->brief, r->brief);
     r->routine->command = command;
     r->routine->arg_count = arg_count;
     copy_args(r->routine, args, row->args_copied > 0 ? row->args_copied : arg_count);

@@ -90,6 +90,9 @@ struct routine_request {
     uint16_t pass;       /* of the connection (format/loading.h); DOUGONG LOAD changes it */
     uint8_t database;    /* that the connection has selected */
     struct bytes rights; /* of its user; a routine that is started copies them */
+    /* A running transaction sets these two, which are copied likewise (txn/fetched/consult.c). */
+    struct bytes locks;
+    struct bytes brief;  /* what the command's handler tells its routine */
     struct buf prepared; /* receives a program, or a reply */
     void (*done)(struct routine_request *r);
     void (*answered)(struct routine_request *r, uint32_t node, struct bytes text); /* optional */
@@ -113,8 +116,10 @@ struct routine {
     uint8_t resp;
     bool may_repeat;  /* see routine_request */
     uint16_t pass;    /* that its writes carry, and that the request gets back */
-    uint8_t database; /* see routine_request, also for the next */
+    uint8_t database; /* see routine_request, also for the next three */
     struct buf rights;
+    struct buf locks;
+    struct buf brief;
     struct buf out; /* what the request gets */
     uint64_t deadline_us;
     struct view view;  /* only takes the routine's work */

@@ -162,10 +162,8 @@ struct schema *search_find(struct routine *routine, unsigned key_uses)
             return s;
         }
         schema_unref(s);
-    } else if (routine->command->preparation == PREPARE_SEARCH) {
-        resp_write_errorf(&routine->out, "ERR %.*s: no such index", SEARCH_QUOTE(name));
     } else {
-        (void)routine_fail(routine, SEARCH_UNKNOWN_INDEX);
+        search_write_unknown(&routine->out, routine->command, name);
     }
     return NULL;
 }

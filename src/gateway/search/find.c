@@ -184,7 +184,15 @@ void search_run(struct routine *routine)
                           "ERR the arguments of FT.SEARCH may have at most %u bytes",
                           LIMIT_SEARCH_BYTES);
     } else if ((schema = search_find(routine, KEY_READ)) != NULL) {
-        search_in(routine, schema, buf_bytes(&args));
+        uint64_t id =
+            routine->brief.size > 0 ? search_pending_of(buf_bytes(&routine->brief)).id : schema->id;
+        if (id == schema->id) {
+            search_in(routine, schema, buf_bytes(&args));
+        } else if (id == SEARCH_WANTS_DEFINITION) {
+            resp_write_bulk(&routine->out, blob_bytes(schema->definition));
+        } else {
+            (void)routine_fail(routine, SEARCH_REPLACED);
+        }
     }
     schema_unref(schema);
     buf_deinit(&args);

@@ -1,15 +1,7 @@
 /* This file asks all groups, and merges their answers. It never takes some of them for all. */
-#include "base/env/shares.h"
 #include "gateway/search/internal.h"
 
 #define PAUSE_MS_MAX 100u
-
-static uint32_t bytes_max(const struct routine *routine)
-{
-    const struct env *env = routine->all->env;
-    uint64_t least = memory_lesser(env->memory.bytes, env->memory.least_bytes);
-    return (uint32_t)MIN(memory_reply_bytes_max(least), LIMIT_REPLY_VALUES_BYTES);
-}
 
 /* Returns false once the hit is too late in the order, as all further ones of its group are. */
 static bool keep_hit(struct gathering *g,
@@ -45,8 +37,9 @@ static bool take_hits(struct routine *routine, struct gathering *g, struct bytes
         is_good = is_good && view_spend(&routine->view, WORK_SEEK + before.size - hits.size);
     }
     buf_deinit(&name);
-    if (is_good && g->hits.bytes > bytes_max(routine)) {
-        resp_write_errorf(&routine->out, SEARCH_TOO_LARGE, (size_t)bytes_max(routine));
+    size_t bytes_max = is_good ? search_answer_bytes_max(routine->all->env) : SIZE_MAX;
+    if (g->hits.bytes > bytes_max) {
+        resp_write_errorf(&routine->out, SEARCH_TOO_LARGE, bytes_max);
         return false;
     }
     return is_good;
@@ -75,8 +68,17 @@ static bool ask_once(struct routine *routine, struct gathering *g)
     struct buf order = buf_empty(BUF_UNBOUNDED);
     /* A group gives up before the gateway does, so that the client learns the reason. */
     uint32_t work_ms = (uint32_t)(router_request_timeout_ms(routine->all->router) / 5 * 4);
-    struct search_order fields =
-        {g->schema->id, bytes_max(routine), work_ms, g->contents_max, g->contents_from, g->args};
+    struct search_pending pending = search_pending_of(buf_bytes(&routine->brief));
+    struct search_order fields = {
+        .id = g->schema->id,
+        .bytes_max = search_answer_bytes_max(routine->all->env),
+        .work_ms = work_ms,
+        .contents_max = g->contents_max,
+        .contents_from = g->contents_from,
+        .locks = buf_bytes(&routine->locks),
+        .skipped = pending.keys,
+        .args = g->args,
+    };
     search_order_append(&order, &fields);
     struct call_request request = {1, COMMAND_ID_SEARCH, .args = {buf_bytes(&order)}};
     omap_deinit(&g->hits);
@@ -85,8 +87,9 @@ static bool ask_once(struct routine *routine, struct gathering *g)
                             g->hits_max,
                             g->contents_max,
                             g->contents_from,
-                            .total = 0};
-    bool is_good = routine_ask_each_group(routine, &request, take_answer, g);
+                            .total = pending.total};
+    bool is_good = take_hits(routine, g, pending.hits) &&
+                   routine_ask_each_group(routine, &request, take_answer, g);
     buf_deinit(&order);
     return is_good;
 }
@@ -95,9 +98,7 @@ static bool ask_once(struct routine *routine, struct gathering *g)
 static bool still_exists(struct routine *routine, const struct schema *schema)
 {
     struct schema *now = search_find(routine, 0);
-    bool is_same =
-        now != NULL && (now->id == schema->id ||
-                        routine_fail(routine, "TRYAGAIN the index has been replaced meanwhile"));
+    bool is_same = now != NULL && (now->id == schema->id || routine_fail(routine, SEARCH_REPLACED));
     schema_unref(now);
     search_tell_nodes(routine);
     return is_same;
@@ -112,6 +113,10 @@ bool search_gather(struct routine *routine, struct gathering *g)
             return true;
         }
         reached("search: the groups are asked again");
+        /* A transaction keeps all writers waiting, so it rather begins again. */
+        if (routine->locks.size > 0 && pause_ms >= PAUSE_MS_MAX / 4) {
+            return routine_fail(routine, "TRYAGAIN the index is not ready");
+        }
         if (!routine_has_time(routine)) {
             if (g->is_building) {
                 buf_clear(&routine->out, 0);

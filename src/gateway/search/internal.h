@@ -2,12 +2,14 @@
 #ifndef GATEWAY_SEARCH_INTERNAL_H
 #define GATEWAY_SEARCH_INTERNAL_H
 
+#include "command/search.h"
 #include "gateway/search/search.h"
 #include "model/query/request.h"
 
-/* Clients know these errors by their whole texts. */
+/* Clients know this error by its whole text. */
 #define SEARCH_EXISTS "Index already exists"
-#define SEARCH_UNKNOWN_INDEX "Unknown index name"
+
+#define SEARCH_REPLACED "TRYAGAIN the index has been replaced meanwhile"
 
 /* catalog.c */
 /* Has all nodes read the catalog anew. */

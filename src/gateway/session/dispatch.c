@@ -367,7 +367,7 @@ static bool start(struct session_request *r, const struct txn_command *c)
     } else if (c->command->policy == COMMAND_CHANGE_FEED) {
         apply_client_modes(r);
         session_read_changes(r, c);
-    } else if (c->command->policy != COMMAND_LOCAL) {
+    } else if (c->command->policy != COMMAND_LOCAL && c->command->policy != COMMAND_BY_INDEX) {
         submit(r, c);
     } else if ((c->command->flags & COMMAND_PUBLISHES) != 0 && !session_is_in_place(session, 1)) {
         apply_client_modes(r);
@@ -440,6 +440,9 @@ static bool is_of_pubsub(const struct session *session, const struct command *co
  */
 static bool needs_place(const struct session *session, const struct command *command)
 {
+    if (command->section == SECTION_SEARCH) {
+        return true; /* It must see the earlier writes, and that an earlier flush took its index. */
+    }
     if (is_queued(session, command) || session_may_pend(session, command)) {
         return false;
     }
@@ -453,9 +456,6 @@ static bool needs_place(const struct session *session, const struct command *com
     }
     if (command->preparation == PREPARE_STANDBY) {
         return true; /* Its COMMIT counts the records of earlier commands. */
-    }
-    if (command->section == SECTION_SEARCH) {
-        return true; /* Its routine must see the earlier writes. */
     }
     if (command_changes_libraries(command)) {
         return true; /* An earlier FCALL finds its function only when it runs. */

@@ -124,7 +124,7 @@ enum status multi_queue_restrict(struct multi_queue *q, struct bytes rights)
     for (struct multi_cursor at = {0}; status == STATUS_OK && at.command < old.count;) {
         multi_queue_next(&old, &at, commands, args);
         const struct txn_command *c = &commands[at.command - 1];
-        if ((c->command->flags & COMMAND_SCRIPT) != 0) {
+        if ((c->command->flags & COMMAND_SCRIPT) != 0 || c->command->policy == COMMAND_BY_INDEX) {
             buf_clear(&program, SIZE_MAX);
             buf_append_bytes(&program, args[at.arg - 1]);
             script_program_restrict(&program, rights);

@@ -55,10 +55,20 @@ bool session_prepare_has_effect(const struct session *session)
     return session_prepare_has_begun(session) && session->preparation->has_effect;
 }
 
+/* In MULTI, a search runs only at EXEC. It takes its user's rights there as a script does. */
+static void defer_to_exec(const struct session *session, struct routine_request *request)
+{
+    request->pass = session->pipeline.pass;
+    script_program_append_by_name(&request->prepared);
+    script_program_restrict(&request->prepared, buf_bytes(&session->client.user->rights));
+}
+
 bool session_prepare(struct session *session, struct txn_command *c)
 {
     struct preparation *p = preparation_of(session);
-    if (!p->has_begun) {
+    if (session->client.is_multi && c->command->policy == COMMAND_BY_INDEX) {
+        defer_to_exec(session, &p->request);
+    } else if (!p->has_begun) {
         struct routines *routines = session->server->options.routines;
         p->request.resp = session->client.resp;
         p->request.may_repeat = session->client.topology != NULL;

@@ -82,7 +82,7 @@ void plan_fan_out(struct txn_plan *plan, struct txn_manager *m, struct txn_comma
 
 bool whole_walks(const struct command *command)
 {
-    return command_is_of_databases(command) && command->policy != COMMAND_ALL_GROUPS;
+    return command->policy == COMMAND_BY_CURSOR || command->policy == COMMAND_CLUSTER_SCAN;
 }
 
 /* KEYS, SCAN and RANDOMKEY all become WALK, which takes the arguments of SCAN. */

@@ -131,6 +131,7 @@ struct txn_plan {
     bool is_reading; /* no command writes or needs a log entry */
     bool has_whole;  /* some command works on whole databases */
     bool has_walk;   /* some command is KEYS, SCAN or RANDOMKEY */
+    bool has_search; /* some command uses an index, which only a large transaction can */
     bool has_script;
     bool has_function; /* some script is a function that is called by name */
     bool has_bulk;     /* some command is a bulk write */

@@ -5,6 +5,7 @@ txn_lib = static_library(
         'combine/join.c',
         'combine/member.c',
         'commands.c',
+        'fetched/consult.c',
         'fetched/fetch.c',
         'fetched/large.c',
         'fetched/listing.c',
@@ -37,10 +38,10 @@ txn_lib = static_library(
         'vote/window.c',
     ),
     include_directories: root_inc,
-    dependencies: [call_dep],
+    dependencies: [routine_dep],
 )
 txn_dep = declare_dependency(
     link_with: txn_lib,
     include_directories: root_inc,
-    dependencies: [call_dep],
+    dependencies: [routine_dep],
 )

@@ -442,6 +442,7 @@ static void find_kinds(struct txn_plan *plan, struct txn_manager *m, const struc
         const struct txn_command *c = &r->commands[i];
         plan->has_whole |= command_is_of_databases(c->command);
         plan->has_walk |= whole_walks(c->command);
+        plan->has_search |= c->command->policy == COMMAND_BY_INDEX;
         plan->has_blocking |= (c->command->flags & COMMAND_BLOCKING) != 0;
         if ((c->command->flags & COMMAND_SCRIPT) != 0) {
             plan->has_script = true;
@@ -450,7 +451,8 @@ static void find_kinds(struct txn_plan *plan, struct txn_manager *m, const struc
         plan->has_function |= script_is_by_name(c->command, c->args[c->arg_count - 1]);
         plan->has_bulk |= is_bulk_write(c->command, c->args, c->arg_count);
         plan->may_write |= (c->command->flags & COMMAND_READ) == 0;
-        plan->is_reading &= (c->command->flags & COMMAND_READ) != 0 && !plan->has_walk;
+        plan->is_reading &=
+            (c->command->flags & COMMAND_READ) != 0 && !plan->has_walk && !plan->has_search;
     }
     plan->seed = plan->has_walk ? env_random(m->env) : 0;
 }
@@ -562,7 +564,8 @@ void plan_make(struct txn_plan *plan,
     plan_init(plan, m, r->next_portion == NULL && !r->publishes);
     plan->resp = r->resp;
     find_kinds(plan, m, r);
-    bool must_be_large = size == PLAN_LARGE || (size == PLAN_FITTING && is_large(plan, m, r));
+    bool must_be_large =
+        size == PLAN_LARGE || plan->has_search || (size == PLAN_FITTING && is_large(plan, m, r));
     plan->is_bulk = size == PLAN_FITTING && !must_be_large && plan->has_bulk && !plan->has_script &&
                     !plan->has_whole && txn_has_level(m, LEVEL_LARGE);
     if (!must_be_large && !plan->is_bulk) {

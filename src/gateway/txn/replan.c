@@ -124,7 +124,8 @@ static void go_direct(struct txn *t)
 
 bool txn_fall_back(struct txn *t)
 {
-    if (t->plan.named_keys == 0 || t->plan.named_keys > TXN_KEYS_MAX || t->plan.has_script) {
+    if (t->plan.named_keys == 0 || t->plan.named_keys > TXN_KEYS_MAX || t->plan.has_script ||
+        t->plan.has_search) {
         return false;
     }
     t->is_resized = true;

@@ -32,6 +32,7 @@
 #define TXN_RECOVERY_HEARD_TRIPS 40u
 
 struct census;
+struct routines;
 struct settings;
 struct txn_manager;
 
@@ -46,6 +47,7 @@ struct txn_options {
     const uint32_t *level;
     const bool *may_have_lost; /* Some group may have lost entries (RECOVER-5); may be NULL. */
     struct scripts *scripts;   /* borrowed; NULL if no script is ever submitted */
+    struct routines *routines; /* borrowed; NULL if no search is ever submitted */
     const struct settings *settings; /* borrowed, for the time of scripts; NULL for the default */
     /* If not 0, a piece has about this many keys, and a transaction with more is large. */
     uint32_t piece_keys;

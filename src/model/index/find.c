@@ -25,7 +25,8 @@ struct finding {
     uint64_t hits_max;
     float worst; /* the distance of the last hit, once there are hits_max */
     uint64_t total;
-    struct omap judged; /* keys with a long extract, of which a second posting has come */
+    struct omap judged;  /* keys with a long extract, of which a second posting has come */
+    struct omap skipped; /* keys that the searching transaction has changed */
     struct buf name;
     bool goes_on;
 };
@@ -58,6 +59,9 @@ static void add_hit(struct finding *f, struct bytes values, float distance)
 {
     struct omap_item last;
     struct kept kept = {.distance = distance};
+    if (omap_has(&f->skipped, f->key)) {
+        return;
+    }
     f->total++;
     if (f->hits_max == 0) {
         return;
@@ -208,22 +212,37 @@ static void scan_postings(struct finding *f, struct store_cursor *c, struct byte
     }
 }
 
+/* Returns the number of the group's documents that are not skipped. */
+static uint64_t count_documents(struct finding *f)
+{
+    uint64_t count = f->job->documents;
+    omap_each(item, &f->skipped) {
+        if (job_has_key(f->job, item.key)) {
+            struct blob *stored = index_read_extract(&f->job->reader, f->job->number, item.key);
+            count -= stored != NULL && extract_of(blob_bytes(stored)).state == EXTRACT_DOCUMENT;
+            blob_unref(stored);
+        }
+    }
+    return count;
+}
+
 static void scan_extracts(struct finding *f, struct store_cursor *c)
 {
     struct index_job *job = f->job;
     struct omap_item row;
     bool is_counted = is_plain(f) && f->request.query.root->child == NULL;
+    uint64_t documents = is_counted ? count_documents(f) : 0;
     (void)index_row_begin(&c->from, job->number, INDEX_ROW_EXTRACT, (struct bytes){0});
     (void)index_row_begin(&c->to, job->number, INDEX_ROW_POSTING, (struct bytes){0});
     store_cursor_seek(c);
-    while (f->goes_on && (!is_counted || f->total < MIN(f->hits_max, job->documents)) &&
+    while (f->goes_on && (!is_counted || f->total < MIN(f->hits_max, documents)) &&
            index_cursor_next(&job->reader, c, &row)) {
         begin_candidate(f, index_row_client_key(row));
         if (job_has_key(job, f->key)) {
             consider(f, extract_of(blob_bytes(row.value)));
         }
     }
-    f->total = is_counted ? job->documents : f->total;
+    f->total = is_counted ? documents : f->total;
 }
 
 /* Returns the clause that every match is near to, or NULL. */
@@ -344,6 +363,9 @@ void job_search(struct index_job *job)
     bool is_read = search_order_read(job->question.text, &f.order);
     ensure(is_read);
     search_request_parse(&f.request, job->schema, search_args_decode(f.order.args, &args, &error));
+    for (struct decoder d = decoder_of(f.order.skipped); d.rest.size > 0 && !d.has_failed;) {
+        omap_put(&f.skipped, decode_sized(&d), NULL);
+    }
     f.hits_max = search_request_hits_max(&f.request);
     f.worst = f.hits_max > 0 ? INFINITY : -INFINITY;
     if (error.code == STATUS_OK) {
@@ -366,6 +388,7 @@ void job_search(struct index_job *job)
     search_request_deinit(&f.request);
     omap_deinit(&f.hits);
     omap_deinit(&f.judged);
+    omap_deinit(&f.skipped);
     buf_deinit(&f.name);
     buf_deinit(&content);
     buf_deinit(&args);

@@ -9,6 +9,7 @@ index_lib = static_library(
         'list.c',
         'message.c',
         'partitions.c',
+        'pending.c',
         'plan.c',
         'row_maker.c',
         'rows.c',

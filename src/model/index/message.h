@@ -3,6 +3,7 @@
 #define INDEX_MESSAGE_H
 
 #include "base/codec.h"
+#include "base/env/env.h"
 #include "base/status.h"
 #include "model/data/slot.h"
 
@@ -15,6 +16,9 @@ struct search_order {
     /* Only so many hits get their contents, from this rank and key on. */
     uint32_t contents_max;
     struct bytes contents_from;
+    /* These two are empty outside a transaction. */
+    struct bytes locks;   /* a sized struct txn_look for each group, from group 1 on */
+    struct bytes skipped; /* the keys of struct search_pending */
     struct bytes args; /* from the query on, as search_args_append writes them; none for FT.INFO */
 };
 
@@ -45,14 +49,30 @@ struct search_hit {
     struct bytes content;
 };
 
+/* A transaction tells the routine of its search what it has changed. This stays on the gateway. */
+struct search_pending {
+    uint64_t id;       /* of the index, or SEARCH_WANTS_DEFINITION */
+    struct bytes keys; /* all changed ones that the index covers, each sized */
+    uint64_t total;    /* So many of them match. */
+    struct bytes hits; /* as in an answer */
+};
+
+/* The routine then replies with the definition of the index. No index has this id. */
+#define SEARCH_WANTS_DEFINITION 0u
+
+/* Returns how many bytes the hits of a search may have. */
+uint32_t search_answer_bytes_max(const struct env *env);
+
 void search_order_append(struct buf *out, const struct search_order *order);
 /* The hits may be appended afterwards. */
 void search_answer_append(struct buf *out, const struct search_answer *answer);
+void search_pending_append(struct buf *out, const struct search_pending *pending);
 void search_hit_append(struct buf *out, const struct search_hit *hit);
 
 /* These take any bytes, from which the results borrow. */
 MUST_CHECK bool search_order_read(struct bytes bytes, struct search_order *out);
 MUST_CHECK bool search_answer_read(struct bytes bytes, struct search_answer *out);
+struct search_pending search_pending_of(struct bytes bytes);
 MUST_CHECK bool search_hit_take(struct bytes *inout_hits, struct search_hit *out);
 
 #endif

@@ -91,14 +91,38 @@ static void on_done(void *owner, void *request, struct index_result *result)
 
 /* Expiry is judged by the time of the read's arrival, or it might never find a moment without any.
  */
+static uint64_t time_of_arrival(const struct shard *s,
+                                const struct shard_request *r,
+                                uint64_t wall_ms)
+{
+    return MIN(r->read.clock_ms, MAX(wall_ms, s->state.time_ms));
+}
+
+/*
+ * A transaction sees expiry as in its reads of keys (PIECE-4), and its vote logs that time. If the
+ * group has lost its lock, that vote fails, so the result does not matter.
+ */
+static uint64_t time_of_transaction(const struct shard *s, struct bytes locks)
+{
+    struct decoder d = decoder_of(locks);
+    struct txn_look look;
+    struct txn_record lock;
+    for (uint32_t group = 1; group < s->options.group; group++) {
+        (void)decode_sized(&d);
+    }
+    bool is_held = txn_look_read(decode_sized(&d), &look) == STATUS_OK &&
+                   participant_find(s->state.participant, &look.lock, &lock);
+    return is_held ? MAX(lock.time_ms, look.time_ms) : s->state.time_ms;
+}
+
 static enum read_step ask(struct shard *s,
                           struct shard_request *r,
                           struct index_question q,
-                          uint64_t wall_ms)
+                          uint64_t time_ms)
 {
     q.home = shard_index_group(s).home;
-    q.due_ms = shard_expired_ms(s, MIN(r->read.clock_ms, MAX(wall_ms, s->state.time_ms)));
-    q.hides_due = s->state.load.copied_to == VERSION_UNKNOWN;
+    q.due_ms = shard_expired_ms(s, time_ms);
+    q.hides_due |= s->state.load.copied_to == VERSION_UNKNOWN;
     q.has_expiring = s->state.databases[0].expiring > 0;
     q.done = on_done;
     q.owner = s;
@@ -135,7 +159,12 @@ enum read_step shard_search(struct shard *s,
                                    .text = s->args.list[1],
                                    .work_ms = order.work_ms,
                                    .bytes_max = MIN(order.bytes_max, LIMIT_REPLY_VALUES_BYTES)};
-        return ask(s, r, q, wall_ms);
+        q.hides_due = order.locks.size > 0;
+        return ask(s,
+                   r,
+                   q,
+                   q.hides_due ? time_of_transaction(s, order.locks)
+                               : time_of_arrival(s, r, wall_ms));
     }
     if (!replica_is_leader(s->replica)) {
         return READ_NEEDS_LEADER;
@@ -178,5 +207,5 @@ bool shard_scan_by_index(struct shard *s,
                                .text = o.pattern,
                                .bytes_max = SCAN_REPLY_BYTES,
                                .keys_max = MIN((uint64_t)o.count, SCAN_KEYS_MAX)};
-    return ask(s, r, q, wall_ms) == READ_WAITS_FOR_WORKER;
+    return ask(s, r, q, time_of_arrival(s, r, wall_ms)) == READ_WAITS_FOR_WORKER;
 }

@@ -83,9 +83,9 @@ SELECT 1                                      -> "OK"
 FT.SEARCH h *                                 -> -ERR indexes exist only in database 0
 FT.CREATE bad SCHEMA a TAG                    -> -ERR indexes exist only in database 0
 SELECT 0                                      -> "OK"
-EVAL "return redis.call('FT._LIST')" 0        -> -ERR This Redis command is not allowed from script
+EVAL "redis.call('FT.DROPINDEX','h')" 0       -> -ERR This Redis command is not allowed from script
 MULTI                                         -> "OK"
-FT.SEARCH h *                                 -> -ERR Command not allowed inside a transaction
+FT.DROPINDEX h                                -> -ERR Command not allowed inside a transaction
 DISCARD                                       -> "OK"
 FT.DROPINDEX j                                -> "OK"
 FT.DROPINDEX j                                -> -Unknown index name

@@ -91,13 +91,9 @@ static void ask(struct txn *t, uint32_t place, enum command_id id, struct bytes 
 void txn_fetch_look(struct txn *t, uint32_t place, bool is_scan, struct bytes body)
 {
     struct buf *argument = txn_scratch(t->m);
-    struct txn_look look = {
-        .lock = t->attempt->id,
-        .time_ms = t->fetched.view.now_ms,
-        .is_scan = is_scan,
-        .body = body,
-    };
-    look.lock.sequence = t->large->groups[place].lock_id;
+    struct txn_look look = txn_large_look(t, place);
+    look.is_scan = is_scan;
+    look.body = body;
     txn_look_append(argument, &look);
     ask(t, place, COMMAND_ID_TXNREAD, buf_bytes(argument));
 }

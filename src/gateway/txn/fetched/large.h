@@ -61,6 +61,20 @@ static inline bool txn_large_has_locked(const struct txn *t, uint8_t database)
     return t->large != NULL && (t->large->locked & 1u << database) != 0;
 }
 
+/* Returns the head of a read under the lock that the group at this place has granted. */
+static inline struct txn_look txn_large_look(const struct txn *t, uint32_t place)
+{
+    struct txn_look look = {.lock = t->attempt->id, .time_ms = t->fetched.view.now_ms};
+    look.lock.sequence = t->large->groups[place].lock_id;
+    return look;
+}
+
+/* consult.c, on the fiber: implements script_runner.consult. */
+MUST_CHECK bool txn_consult(struct script_runner *runner,
+                            const struct command_call *call,
+                            struct bytes brief,
+                            struct buf *out);
+
 /* listing.c, all on the fiber */
 /* Runs a command on whole databases. Without their locks it stops the run, to come back with them.
  */

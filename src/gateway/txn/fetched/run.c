@@ -406,6 +406,7 @@ void txn_gateway_run_once(struct txn *t)
         .is_strict = t->is_strict,
         .scripts = o->scripts,
         .run = run_for_script,
+        .consult = txn_consult,
         .is_out_of_memory = is_out_of_memory,
         .time_limit_ms = t->plan.has_script ? txn_choose_script_time(t) : 0,
         .granted_us = t->run != NULL ? t->run->granted_us : 0,
