@@ -740,10 +740,7 @@ void run_phases(struct run *r)
     restart_all(r);
     read_all(r, run_pick_node(r), "after a clean restart");
     compare(r, true);
-    bool may_evict = r->plan.kind == PLAN_SWARM && !r->plan.cache.is_on && !r->plan.feed.is_on;
-    if (run_goes_on(r) && plan_has(&r->plan, WITH(SEARCH)) && may_evict) {
-        run_search_story(r);
-    } else if (run_goes_on(r) && !is_cluster(r) && prng_chance(&r->prng, 500)) {
+    if (run_goes_on(r) && !is_cluster(r) && prng_chance(&r->prng, 500)) {
         rot(r);
     }
     run_expect(r, has_trouble, 0, "too few faults have struck, or no leader has changed");

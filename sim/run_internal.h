@@ -62,6 +62,7 @@ struct run {
     struct module_client documents;
     struct module_client filters;
     struct searchers searchers;
+    struct droppers droppers;
     struct stale_clients stale;
     struct cache cache;
     struct feed_clients feed;
@@ -107,8 +108,6 @@ void run_start_restore(struct run *r, struct run *old);
 void run_finish_restore(struct run *r);
 /* Runs until those tools are idle. */
 /* Judges the scrubs of the run, has them heal an altered replica, and switches them off. */
-/* Leaves users and a limit behind, so nothing may be checked afterwards. */
-void run_search_story(struct run *r);
 void run_scrubs_end(struct run *r);
 /* Has a scrub rid a machine of the damage that has not shown yet. */
 void run_scrub_rot(struct run *r, struct sim_env *e);

@@ -68,8 +68,8 @@ static void on_eviction_seen(void *owner,
     }
     if (r->plan.znodes.has_flushes && database < LIMIT_DATABASES) {
         r->znodes.evictions++;
-    } else {
-        cache_see(&r->cache, database, key, o);
+    } else if (cache_see(&r->cache, database, key, o)) {
+        searchers_note_eviction(&r->searchers, key);
     }
 }
 
@@ -145,7 +145,8 @@ static void run_init(struct run *r)
     bitmaps_init(&r->bitmaps, &r->workload, plan_has(plan, WITH(BITMAPS)));
     documents_init(&r->documents, &r->workload, plan_has(plan, WITH(DOCUMENTS)));
     filters_init(&r->filters, &r->workload, plan_has(plan, WITH(FILTERS)));
-    searchers_init(&r->searchers, &r->workload, plan_has(plan, WITH(SEARCH)));
+    searchers_init(&r->searchers, &r->workload, &plan->searchers);
+    droppers_init(&r->droppers, &r->workload, &r->faults, &r->admin, &plan->droppers);
     cache_init(&r->cache, &r->workload, &plan->cache);
     feed_clients_init(&r->feed, &r->workload, &plan->feed);
     znodes_init(&r->znodes, &r->workload, &r->faults, &plan->znodes);

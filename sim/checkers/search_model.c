@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "base/numbers.h"
-#include "base/omap.h"
+#include "base/protocol/resp_writer.h"
 
 #define NAME_BYTES 48u
 
@@ -21,7 +21,7 @@ struct model_query model_query_draw(struct prng *p)
     return q;
 }
 
-void model_query_append(struct buf *out, const struct model_query *q)
+static void append_filter(struct buf *out, const struct model_query *q)
 {
     const char *colour = search_colours[q->choice];
     const char *other = search_colours[(q->choice + 1) % SEARCH_COLOURS];
@@ -56,6 +56,39 @@ void model_query_append(struct buf *out, const struct model_query *q)
     }
 }
 
+struct bytes model_vector(unsigned n, float room[2])
+{
+    room[0] = (float)n;
+    room[1] = 0;
+    return bytes_of(room, 2 * sizeof(float));
+}
+
+void model_query_append(struct buf *out, const struct model_query *q, const char *index)
+{
+    static const char *const tail[] =
+        {"RETURN", "2", "n", "revision", "LIMIT", "0", "5000", "DIALECT", "2", "PARAMS", "2", "v"};
+    float vector[2];
+    if (q->shape == SHAPE_KEYS) {
+        buf_append_text(out, "KEYS found:*\r\n");
+        return;
+    }
+    struct buf filter = buf_empty(BUF_UNBOUNDED);
+    append_filter(&filter, q);
+    resp_write_array(out, COUNT_OF(tail) + (q->is_sorted ? 6 : 4));
+    resp_write_bulk_text(out, "FT.SEARCH");
+    resp_write_bulk_text(out, index);
+    resp_write_bulk(out, buf_bytes(&filter));
+    for (size_t i = 0; i < COUNT_OF(tail); i++) {
+        resp_write_bulk_text(out, tail[i]);
+    }
+    resp_write_bulk(out, model_vector(q->low, vector));
+    if (q->is_sorted) {
+        resp_write_bulk_text(out, "SORTBY");
+        resp_write_bulk_text(out, "n");
+    }
+    buf_deinit(&filter);
+}
+
 static unsigned gap(unsigned a, unsigned b)
 {
     return MAX(a, b) - MIN(a, b);
@@ -63,7 +96,8 @@ static unsigned gap(unsigned a, unsigned b)
 
 static bool matches(const struct model_query *q, const struct searched_key *k)
 {
-    if (k->expires_ms != 0 && k->expires_ms < q->expired_ms) {
+    if ((k->expires_ms != 0 && k->expires_ms < q->expired_ms) ||
+        (k->evicted_us != 0 && k->evicted_us < q->sent_us)) {
         return false;
     }
     bool has_colour = (k->colours >> q->choice & 1) != 0;
@@ -102,8 +136,8 @@ static unsigned take_field(struct bytes *rest)
     return bytes_to_i64(take(rest).text, &number) ? (unsigned)number : UINT32_MAX;
 }
 
-/* Fills a map from keys to struct shown. */
-static const char *read_hits(const struct model_query *q, struct bytes reply, struct omap *out)
+/* The map leads from keys to struct shown. */
+const char *model_query_read(const struct model_query *q, struct bytes reply, struct omap *out)
 {
     bool is_keys = q->shape == SHAPE_KEYS;
     bool is_by_distance =
@@ -134,21 +168,22 @@ static const char *read_hits(const struct model_query *q, struct bytes reply, st
     return (uint64_t)total == out->count ? NULL : "the total is not the number of different hits";
 }
 
-static bool agrees(const struct model_query *q,
-                   const struct omap *hits,
-                   const struct searched_family *f)
+bool model_query_agrees(const struct model_query *q,
+                        const struct omap *hits,
+                        const struct searched_family *f)
 {
     for (unsigned i = 0; i < SEARCH_MEMBERS; i++) {
         const struct searched_key *k = &f->keys[i];
         struct shown wanted = {k->n, k->revision};
         struct omap_item hit;
         char name[NAME_BYTES];
-        (void)snprintf(name, sizeof name, "found:{%u}:%u", f->name, i);
+        (void)snprintf(name, sizeof name, SEARCHED_KEY, f->name, i);
+        bool may_be_gone = k->expires_ms != 0 || k->evicted_us != 0 || q->may_lack_keys;
         bool is_shown = omap_get(hits, bytes_of_text(name), &hit);
         if (is_shown ? !matches(q, k) ||
                            (q->shape != SHAPE_KEYS &&
                             !bytes_equal(blob_bytes(hit.value), bytes_of(&wanted, sizeof wanted)))
-                     : matches(q, k) && k->expires_ms == 0) {
+                     : matches(q, k) && !may_be_gone) {
             return false;
         }
     }
@@ -162,7 +197,7 @@ const char *model_query_judge(const struct model_query *q,
                               uint64_t last)
 {
     struct omap hits = {0};
-    const char *fault = read_hits(q, reply, &hits);
+    const char *fault = model_query_read(q, reply, &hits);
     for (unsigned i = 0; fault == NULL && last - first < SEARCH_STATES && i < SEARCH_FAMILIES;
          i++) {
         /* A family that has been given up meanwhile may be in any state. */
@@ -170,7 +205,7 @@ const char *model_query_judge(const struct model_query *q,
                             ring[last % SEARCH_STATES].families[i].name;
         is_explained |= q->shape == SHAPE_KEYS && first != last; /* It is no snapshot. */
         for (uint64_t at = first; at <= last; at++) {
-            is_explained |= agrees(q, &hits, &ring[at % SEARCH_STATES].families[i]);
+            is_explained |= model_query_agrees(q, &hits, &ring[at % SEARCH_STATES].families[i]);
         }
         fault = is_explained ? NULL : "a search shows no state that its keys had while it ran";
     }

@@ -5,9 +5,11 @@
 #ifndef SIM_CHECKERS_SEARCH_MODEL_H
 #define SIM_CHECKERS_SEARCH_MODEL_H
 
+#include "base/omap.h"
 #include "base/prng.h"
 #include "base/protocol/resp_reply.h"
 
+#define SEARCHED_KEY "found:{%u}:%u" /* of a family and a member */
 #define SEARCH_FAMILIES 3u
 #define SEARCH_MEMBERS 5u
 #define SEARCH_NUMBER_END 8u
@@ -23,6 +25,7 @@ struct searched_key {
         SEARCHED_OTHER, /* It has another type, or a field that does not fit. */
     } kind;
     uint64_t expires_ms; /* If this is not 0, it may be absent instead. */
+    uint64_t evicted_us; /* Likewise. After this time it is absent. */
     unsigned revision;
     unsigned n;       /* Its vector is (n, 0). */
     unsigned colours; /* a bit for each tag */
@@ -59,6 +62,8 @@ struct model_query {
     unsigned high;
     bool is_sorted;      /* by n */
     uint64_t expired_ms; /* All clocks had passed this time when it was sent. */
+    uint64_t sent_us;
+    bool may_lack_keys; /* A flush may have come at any time. */
 };
 
 extern const char *const search_colours[SEARCH_COLOURS];
@@ -66,11 +71,19 @@ extern const char *const search_colours[SEARCH_COLOURS];
 extern const char *const search_words[SEARCH_WORDS];
 
 struct model_query model_query_draw(struct prng *p);
-/* Appends the query. Its parameter `v` is the vector (low, 0). */
-void model_query_append(struct buf *out, const struct model_query *q);
+/* Lends the bytes of the vector (n, 0). */
+struct bytes model_vector(unsigned n, float room[2]);
+/* Appends the query as one command, which returns `n` and `revision`. */
+void model_query_append(struct buf *out, const struct model_query *q, const char *index);
+/* Fills a map with the hits of its reply. Returns what is wrong with them, or NULL. */
+const char *model_query_read(const struct model_query *q, struct bytes reply, struct omap *out);
+/* Returns whether those hits are right for the family. */
+bool model_query_agrees(const struct model_query *q,
+                        const struct omap *hits,
+                        const struct searched_family *f);
 /*
- * Judges the reply to a query that returns `n` and `revision`. States `first` to `last` of the ring
- * were possible meanwhile. Returns what is wrong, or NULL.
+ * Does both for all families. States `first` to `last` of the ring were possible while the query
+ * ran. Returns what is wrong, or NULL.
  */
 const char *model_query_judge(const struct model_query *q,
                               struct bytes reply,

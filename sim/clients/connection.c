@@ -145,6 +145,10 @@ static void on_read(void *owner, struct bytes bytes)
     struct bytes rest = buf_bytes(&a->input);
     for (; resp_reply_size(rest, &size) == STATUS_OK; count++) {
         struct resp_value first = asker_take(&(struct bytes){rest.data, size});
+        /* The close that follows would pass for an unknown outcome, and nothing would be tested. */
+        if (first.type == RESP_TYPE_ERROR && starts_with(first.text, "ERR Protocol error")) {
+            asker_fail(a, "a client sends what no node can parse");
+        }
         if (client_is_eviction(a->workload, &first)) {
             sim_conn_hangup(a->conn);
             on_ended(a);
@@ -185,6 +189,13 @@ void asker_add_words(struct asker *a, const struct bytes *words, size_t count)
         resp_write_bulk(&a->output, words[i]);
     }
     a->count++;
+}
+
+struct buf *asker_add_encoded(struct asker *a)
+{
+    ensure(!a->is_busy);
+    a->count++;
+    return &a->output;
 }
 
 static void on_connected(void *owner)

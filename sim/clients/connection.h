@@ -40,6 +40,8 @@ void asker_abandon(struct asker *a);
 void asker_add(struct asker *a, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Adds a command whose words may have any bytes. */
 void asker_add_words(struct asker *a, const struct bytes *words, size_t count);
+/* Counts one more command, and lends the buffer to which the caller must append it. */
+struct buf *asker_add_encoded(struct asker *a);
 /* Sends the batch, and closes or resets the connection if it is not answered in time. */
 void asker_send(struct asker *a, uint64_t patience_us);
 /* Returns whether the next batch would use the connection of the last one. */

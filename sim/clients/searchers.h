@@ -10,21 +10,30 @@
 #include "sim/checkers/tally.h"
 #include "sim/clients/connection.h"
 
+struct searchers_options {
+    bool is_on;
+    bool has_flushes; /* The writer sends them. */
+    bool has_evictions;
+};
+
 struct searchers {
     struct tally checked;
+    struct tally checked_within; /* searches in the writer's transactions */
+    uint64_t evicted;            /* keys */
+    uint64_t flushed;            /* indexes */
+    bool has_json;
+    unsigned name_next; /* All families so far have lower names. */
     /* private */
+    struct searchers_options options;
     struct asker writer;
     struct asker searcher;
     struct prng prng;
-    bool is_on;
-    bool has_json;
     unsigned final_left; /* searches that it has yet to make at the end */
     /* The writes up to `settled` are over. The one in flight leads to the state behind that. */
     struct searched_state ring[SEARCH_STATES];
     uint64_t settled;
     unsigned written_families; /* a bit for each that it changes */
-    unsigned name_next;
-    unsigned index; /* the number in its name */
+    unsigned index;            /* the number in its name */
     enum {
         SEARCHER_CREATES,
         SEARCHER_SEARCHES,
@@ -32,13 +41,28 @@ struct searchers {
     } step;
     struct model_query query;
     uint64_t asked_at; /* `settled` when the search was sent */
+    struct model_query own_query;
+    bool is_searching;      /* The write in flight ends with that query. */
+    bool is_flushing;       /* The write in flight is a flush. */
+    bool is_flush_in_doubt; /* One has had an unknown outcome, and so may come at any time. */
+    /* These are about the searcher's current index. */
+    struct {
+        bool precedes_flush; /* It was there when the flush in flight was sent. */
+        bool may_be_gone;
+        bool is_gone;
+        bool was_gone; /* when the search was sent */
+    } doom;
 };
 
-void searchers_init(struct searchers *s, struct workload *workload, bool is_on);
+void searchers_init(struct searchers *s,
+                    struct workload *workload,
+                    const struct searchers_options *options);
 void searchers_deinit(struct searchers *s);
 void searchers_start(struct searchers *s);
 void searchers_stop(struct searchers *s);
 void searchers_read_all(struct searchers *s, unsigned node);
+/* Takes the notice of an eviction of any key, from the first replica that applies it. */
+void searchers_note_eviction(struct searchers *s, struct bytes key);
 
 static inline bool searchers_are_idle(const struct searchers *s)
 {

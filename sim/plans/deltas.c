@@ -51,6 +51,7 @@ void run_deltas_replay(struct run *r, struct run *old)
         .is_clock_behind = r->plan.is_clock_behind,
         /* With the limit of a cache, the opened cluster would differ from its moment at once. */
         .keeps_settings = old->plan.cache.is_on,
+        .searchers = old->plan.searchers.is_on ? &old->searchers : NULL,
     };
     r->replayer = replayer_create(old->archiver, &r->faults, &r->admin, &options);
     replayer_start(r->replayer);

@@ -5,8 +5,10 @@
 #include "sim/clients/blocking/waiters.h"
 #include "sim/clients/cache/cache.h"
 #include "sim/clients/changes/changes.h"
+#include "sim/clients/droppers.h"
 #include "sim/clients/dying.h"
 #include "sim/clients/locks/locks.h"
+#include "sim/clients/searchers.h"
 #include "sim/clients/stale.h"
 #include "sim/clients/subscribers.h"
 #include "sim/clients/txn/transactions.h"
@@ -81,6 +83,8 @@ struct plan {
     struct waiters_options waiters;
     struct lock_clients_options lock_clients;
     struct cache_options cache;
+    struct searchers_options searchers;
+    struct droppers_options droppers;
     struct feed_clients_options feed;
     struct stale_options stale;
     struct znodes_options znodes;
@@ -162,6 +166,8 @@ void plan_set_founders(struct plan *plan, unsigned count);
 unsigned plan_crowd(const struct plan *plan);
 /* Adds an operator who may change the members, and machines for that. */
 void plan_add_operator(struct plan *plan, struct prng *p);
+/* Picks what happens beside searches: flushes, evictions, or drops and users. */
+void plan_add_search(struct plan *plan, struct prng *p);
 /* Adds an operator too, and the few clients that work beside a story. */
 void plan_prepare_story(struct plan *plan, struct prng *p);
 /* Takes the random faults and the odd timeouts out of a plan. */

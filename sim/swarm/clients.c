@@ -252,6 +252,7 @@ void row_filters(struct plan *plan, struct prng *p)
 void row_search(struct plan *plan, struct prng *p)
 {
     row_bitmaps(plan, p);
+    plan_add_search(plan, p);
 }
 
 void row_tracking(struct plan *plan, struct prng *p)
@@ -309,6 +310,7 @@ void row_evictions(struct plan *plan, struct prng *p)
     plan->cache = (struct cache_options){
         .is_on = true,
         .may_evict_all = prng_chance(p, 500) && is_alone(plan) && !plan->admin.is_on,
+        .may_evict_volatile = plan->searchers.has_evictions,
         .has_story = (plan->rows & rows_of_kind(SWARM_CLIENT) & ~quiet) == 0,
         .think_us_max = (is_alone(plan) ? 50 : 100) * MS_US,
         .change_gap_us_max = 3 * SECOND_US,

@@ -49,6 +49,7 @@ static struct limit pick_limit(struct cache *c)
     if (c->options.may_evict_all && prng_chance(p, 500)) {
         limit.databases = (1u << LIMIT_DATABASES) - 1;
     }
+    limit.databases |= c->options.may_evict_volatile && !limit_takes_any_key(&limit) ? 1u : 0;
     return limit;
 }
 
@@ -145,14 +146,16 @@ static void fire_measure(void *owner, void *item, uint64_t tag)
     world_schedule(c->workload->world, MEASURE_US, fire_measure, c, NULL, 0);
 }
 
-void cache_see(struct cache *c, uint8_t database, struct bytes key, const struct object *object)
+bool cache_see(struct cache *c, uint8_t database, struct bytes key, const struct object *object)
 {
-    if (evictions_see(&c->evictions, database, key, object)) {
+    bool is_new = evictions_see(&c->evictions, database, key, object);
+    if (is_new) {
         c->paged_evicted += object_has_pages(object) && !c->is_draining ? 1 : 0;
         cache_listener_expect(&c->listener, key);
         cache_note_eviction(c, key, object);
         history_note_eviction(&c->workload->history, key);
     }
+    return is_new;
 }
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */

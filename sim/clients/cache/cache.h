@@ -21,8 +21,9 @@
 
 struct cache_options {
     bool is_on;
-    bool may_evict_all; /* No other client has keys, except for those of checkers/history.h. */
-    bool has_story;     /* See plans/evictions_story.c. */
+    bool may_evict_all;      /* No other client has keys, except for those of checkers/history.h. */
+    bool may_evict_volatile; /* The clients of database 0 bear that for keys with an expiry. */
+    bool has_story;          /* See plans/evictions_story.c. */
     uint64_t think_us_max;
     uint64_t change_gap_us_max;
 };
@@ -85,8 +86,8 @@ struct cache {
 void cache_init(struct cache *c, struct workload *workload, const struct cache_options *options);
 void cache_deinit(struct cache *c);
 void cache_start(struct cache *c);
-/* Takes the notice of any replica. */
-void cache_see(struct cache *c, uint8_t database, struct bytes key, const struct object *object);
+/* Takes the notice of any replica. Returns false if the eviction is already known. */
+bool cache_see(struct cache *c, uint8_t database, struct bytes key, const struct object *object);
 /* Makes the clients wait for their outstanding replies and then close. The listener stays. */
 void cache_drain(struct cache *c);
 bool cache_has_evicted(const struct cache *c);

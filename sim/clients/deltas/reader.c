@@ -371,6 +371,8 @@ void standby_reader_run(void *ctx)
         }
         if (r->reached > 0 && !r->may_be_open && prng_chance(&t->prng, 100)) {
             try_write(r, t);
+        } else if (r->reached > 0 && r->options.searchers != NULL && prng_chance(&t->prng, 300)) {
+            standby_search(r, t, backup_wall_ms(t) - SKEW_MS);
         } else {
             try_read(r, t);
         }

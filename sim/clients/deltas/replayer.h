@@ -6,6 +6,7 @@
 #define SIM_CLIENTS_DELTAS_REPLAYER_H
 
 #include "sim/clients/deltas/archiver.h"
+#include "sim/clients/searchers.h"
 
 #define REPLAYER_READERS 2u
 /* The readers try to write here. No client of the old cluster uses this database. */
@@ -21,6 +22,7 @@ struct replayer_options {
     enum replayer_story story;
     bool is_clock_behind;
     bool keeps_settings;
+    const struct searchers *searchers; /* those of the old cluster, or NULL */
 };
 
 struct standby_reader {
@@ -30,7 +32,8 @@ struct standby_reader {
 
 struct replayer {
     struct replayer_options options;
-    struct tally reads; /* that a standby has served */
+    struct tally reads;    /* that a standby has served */
+    struct tally searches; /* likewise */
     unsigned kills;
     bool is_stranded;
     bool has_crossed_break;
@@ -72,5 +75,7 @@ void replayer_finish(struct replayer *r);
 uint64_t replayer_late_ms(const struct replayer *r, const struct image *moment);
 /* Is the function of a struct standby_reader's tool (reader.c). */
 void standby_reader_run(void *ctx);
+/* Searches once, and judges the hits (searches.c). No clock shows less than `early_ms`. */
+void standby_search(struct replayer *r, struct tool *t, uint64_t early_ms);
 
 #endif
