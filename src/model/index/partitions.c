@@ -245,9 +245,11 @@ static void place_index(struct indexes *ix, struct index *index, bool is_wanted,
             begin(ix, index, &p->home);
         }
     }
+    /* A new replica has no slots yet. Its partition would be dropped and begun without end. */
     for (size_t i = 0; is_wanted && i < ix->groups.size / sizeof *groups; i++) {
-        if (index_partition(index, &groups[i].home) == NULL) {
-            begin(ix, index, &groups[i].home);
+        const struct keyspace *home = &groups[i].home;
+        if (index_partition(index, home) == NULL && bands_in_use(ix, home) != 0) {
+            begin(ix, index, home);
         }
     }
 }
