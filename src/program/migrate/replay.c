@@ -18,6 +18,7 @@
 /* A command that may copy whole objects counts as this much, so that a batch ends in time. */
 #define COPY_WEIGHT (BATCH_WEIGHT / 128)
 #define XNACK_IDS_AT 6u
+#define SEARCH_PREFIX_BYTES 3u
 
 enum action {
     ACTION_WRITE,
@@ -55,10 +56,6 @@ static const struct {
     /* These two are about XADD IDMP, whose records RESTORE drops too. */
     {"xcfgset", ACTION_IGNORE},
     {"xidmprecord", ACTION_IGNORE},
-    /* Redis' search sends these for FT.CREATE, ALTER and DROPINDEX, and DEL for the keys of DD. */
-    {"ft._createifnx", ACTION_NOTE_INDEX},
-    {"ft._alterifnx", ACTION_NOTE_INDEX},
-    {"ft._dropindexifx", ACTION_IGNORE},
     {"xadd", ACTION_TRIM},
     {"xtrim", ACTION_TRIM},
     {"xnack", ACTION_RELEASE},
@@ -163,6 +160,40 @@ static enum action action_of(struct bytes name)
     return ACTION_WRITE;
 }
 
+static bool is_one_of(struct bytes word, const char *const *names)
+{
+    while (*names != NULL && !bytes_equal_nocase(word, *names)) {
+        names++;
+    }
+    return *names != NULL;
+}
+
+/*
+ * The commands of search begin with FT. or _FT., and all but a few change only definitions. A newer
+ * RediSearch sends DEL for the documents of a dropped index, and then a drop that keeps them. An
+ * older one leaves it to its replicas to find those keys, which we cannot do without the index.
+ */
+static enum action action_of_search(const struct replay *r)
+{
+    static const char *const writes[] = {"add", "safeadd", "del", "sugadd", "sugdel", NULL};
+    static const char *const deleting_drops[] = {"drop", "_dropifx", NULL};
+    static const char *const keeping_drops[] = {"dropindex", "_dropindexifx", NULL};
+    static const char *const keeping_options[] = {"keepdocs", "_forcekeepdocs", NULL};
+    struct bytes name = r->args[0];
+    struct bytes option = r->count > 2 ? r->args[2] : (struct bytes){0};
+    name = bytes_from(name, bytes_has_prefix(name, bytes_of_text("_")) ? 1 : 0);
+    if (name.size <= SEARCH_PREFIX_BYTES ||
+        !bytes_equal_nocase(bytes_of(name.data, SEARCH_PREFIX_BYTES), "ft.")) {
+        return ACTION_WRITE;
+    }
+    name = bytes_from(name, SEARCH_PREFIX_BYTES);
+    if ((is_one_of(name, deleting_drops) && !is_one_of(option, keeping_options)) ||
+        (is_one_of(name, keeping_drops) && bytes_equal_nocase(option, "dd"))) {
+        return ACTION_RESYNC;
+    }
+    return is_one_of(name, writes) ? ACTION_WRITE : ACTION_NOTE_INDEX;
+}
+
 static bool is_write(enum action action)
 {
     return action == ACTION_WRITE || action == ACTION_TRIM || action == ACTION_RELEASE;
@@ -180,6 +211,9 @@ static bool read_command(struct replay *r, struct bytes stream)
     }
     r->command = NULL;
     r->action = action_of(r->args[0]);
+    if (r->action == ACTION_WRITE) {
+        r->action = action_of_search(r);
+    }
     if (is_write(r->action)) {
         r->action = judge_write(r, r->action);
     } else if (r->action == ACTION_NOTE_INDEX) {

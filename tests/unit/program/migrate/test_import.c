@@ -44,7 +44,7 @@ static struct world {
     enum fault fault;
     bool is_dead, is_joined, is_open, is_paused, is_full_sync, is_doomed, tries_rights;
     bool is_source_dead, has_restarted, accepts_loss, replaces;
-    uint64_t fetches, restores, acknowledged;
+    uint64_t fetches, restores, acknowledged, index_notes;
     const char *during_fetch; /* which the source writes behind the first DUMP */
 } w;
 
@@ -272,7 +272,7 @@ static enum status on_ask_all(struct import_source *s,
 
 static void on_note(const char *line)
 {
-    (void)line;
+    w.index_notes += strstr(line, IMPORT_INDEXES_NOTE) != NULL ? 1 : 0;
 }
 
 static void on_progress(const char *label, struct bytes dump, uint64_t offset)
@@ -396,6 +396,38 @@ TEST(a_full_sync_replaces_the_copy)
     begin(BLOCK "*3\r\n$6\r\nSWAPDB\r\n$1\r\n0\r\n$1\r\n1\r\n", FAULT_NOT_RUN, 0);
     CHECK_EQ(run((struct bytes){0}, false), STATUS_OK);
     CHECK_EQ(w.state.writes, 2);
+    end();
+}
+
+TEST(commands_of_search_are_left_out_unless_they_change_keys)
+{
+    static const struct {
+        const char *name, *option;
+        uint64_t writes; /* A full sync leaves only the last two, and an obstacle the first. */
+    } cases[] = {
+        {"FT.CREATE", "SCHEMA", 3},
+        {"_FT._CREATEIFNX", "SCHEMA", 3},
+        {"ft._aliasaddifnx", "dd", 3},
+        {"_FT._DROPINDEXIFX", "_FORCEKEEPDOCS", 3},
+        {"FT.DROPINDEX", NULL, 3},
+        {"FT._DROPIFX", "KEEPDOCS", 3},
+        {"FT._DROPINDEXIFX", "DD", 2},
+        {"_FT._DROPIFX", NULL, 2},
+        {"FT.SUGADD", "word", 1},
+        {"_FT.DEL", "key", 1},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        begin(INCR, FAULT_NOT_RUN, 0);
+        resp_write_array(&w.stream, cases[i].option != NULL ? 3 : 2);
+        resp_write_bulk_text(&w.stream, cases[i].name);
+        resp_write_bulk_text(&w.stream, "i");
+        if (cases[i].option != NULL) {
+            resp_write_bulk_text(&w.stream, cases[i].option);
+        }
+        CHECK_EQ(run((struct bytes){0}, false), cases[i].writes > 1 ? STATUS_OK : STATUS_INVALID);
+        CHECK_EQ(w.state.writes, cases[i].writes);
+        CHECK_EQ(w.index_notes > 0, cases[i].writes == 3);
+    }
     end();
 }
 
