@@ -78,11 +78,12 @@ enum command_result command_run_by_index(struct command_call *call)
         ensure(is_read); /* This node has appended it. */
     }
     enum command_preparation job = call->command->preparation;
-    if (write_set_has_flushed(changes, call->database) && job == PREPARE_INDEX_LIST) {
+    bool has_no_indexes = write_set_has_flushed(changes, 0); /* They all belong to database 0. */
+    if (has_no_indexes && job == PREPARE_INDEX_LIST) {
         resp_write_set(call->reply, call->resp, 0);
         return COMMAND_DONE;
     }
-    if (write_set_has_flushed(changes, call->database)) {
+    if (has_no_indexes && call->database == 0) {
         search_write_unknown(call->reply, call->command, call->args[1]);
         return COMMAND_ERROR;
     }

@@ -114,10 +114,10 @@ bool search_gather(struct routine *routine, struct gathering *g)
         }
         reached("search: the groups are asked again");
         /* A transaction keeps all writers waiting, so it rather begins again. */
-        if (routine->locks.size > 0 && pause_ms >= PAUSE_MS_MAX / 4) {
-            return routine_fail(routine, "TRYAGAIN the index is not ready");
-        }
-        if (!routine_has_time(routine)) {
+        bool goes_on = routine->locks.size > 0 && pause_ms >= PAUSE_MS_MAX / 4
+                           ? routine_fail(routine, "TRYAGAIN the index is not ready")
+                           : routine_has_time(routine);
+        if (!goes_on) {
             if (g->is_building) {
                 buf_clear(&routine->out, 0);
                 resp_write_errorf(

@@ -50,8 +50,10 @@ void txn_fetch_grant(struct txn *t, uint64_t keys)
 bool txn_fetch_fits(struct txn *t)
 {
     struct txn_run *r = t->run;
-    uint64_t bytes = view_recorded_memory(&t->fetched.view) +
-                     (t->large != NULL ? omap_memory(&t->large->chunks) : 0);
+    uint64_t bytes = view_recorded_memory(&t->fetched.view);
+    if (t->large != NULL) {
+        bytes += omap_memory(&t->large->chunks) + omap_memory(&t->large->answers);
+    }
     t->m->large_bytes += bytes - r->charged;
     r->charged = bytes;
     if (bytes > LIMIT_LARGE_FETCHED_BYTES) {
@@ -420,7 +422,10 @@ void txn_fetch_forget(struct txn *t)
     view_empty_map(&t->fetched.view.base, &r->versions);
     if (t->large != NULL) {
         view_empty_map(&t->fetched.view.base, &t->large->chunks);
+        view_empty_map(&t->fetched.view.base, &t->large->answers);
         t->large->scanned_slots = 0;
+        t->large->routine_count = 0;
+        t->large->searched_us = 0;
     }
     predictor_deinit(&r->predictor);
     predictor_init(&r->predictor);

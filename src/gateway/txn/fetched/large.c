@@ -181,6 +181,7 @@ void txn_large_create(struct txn *t)
     l->t = t;
     buf_init(&l->filter, BUF_UNBOUNDED);
     omap_init(&l->chunks);
+    omap_init(&l->answers);
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
         /* The vote on the head shows whether a group has given up. */
         call_init(&l->groups[i].renewal, txn_ignore_answer);
@@ -205,6 +206,7 @@ void txn_large_destroy(struct txn *t)
     txn_due_clear(&l->locks_due);
     buf_deinit(&l->filter);
     omap_deinit(&l->chunks);
+    omap_deinit(&l->answers);
     mem_free(l);
     t->large = NULL;
 }

@@ -26,6 +26,11 @@ struct txn_large {
     struct buf filter;      /* of the last listing */
     uint64_t scanned_slots; /* by all listings of this attempt */
     uint8_t listed_database;
+    /* consult.c keeps these, for one attempt. */
+    struct omap answers;         /* question → the reply of its routine */
+    uint64_t routine_count;      /* that it has started */
+    uint64_t searched_us;        /* by the commands that have ended */
+    uint64_t searching_since_us; /* the start of the running command, less searched_us */
     struct large_group groups[];
 };
 
@@ -69,7 +74,10 @@ static inline struct txn_look txn_large_look(const struct txn *t, uint32_t place
     return look;
 }
 
-/* consult.c, on the fiber: implements script_runner.consult. */
+/* consult.c, all on the fiber */
+/* Runs a command with the policy COMMAND_BY_INDEX, once its database is locked. */
+enum command_result txn_consult_run(struct txn *t, struct command_call *call);
+/* Implements script_runner.consult for such a command. */
 MUST_CHECK bool txn_consult(struct script_runner *runner,
                             const struct command_call *call,
                             struct bytes brief,

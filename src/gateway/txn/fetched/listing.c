@@ -416,6 +416,9 @@ enum command_result txn_listing_run(struct txn *t, struct command_call *call)
     if (txn_run_is_stopped(t)) {
         return COMMAND_NOT_CACHED;
     }
+    if (call->command->policy == COMMAND_BY_INDEX) {
+        return txn_consult_run(t, call);
+    }
     if (!whole_walks(call->command)) {
         return command_run_named(call);
     }
