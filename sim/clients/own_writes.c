@@ -8,15 +8,16 @@
 #define THINK_US_MAX (100 * MS_US)
 #define PATIENCE_US (6 * SECOND_US)
 
+/* No other client may use these keys. The transaction clients rely on being alone with `own<n>`. */
 static const struct {
     const char *commands;
     unsigned count;
     unsigned level;
 } writes[] = {
-    {"INCR own0\r\n", 1, LEVEL_CHANGES},
-    {"MSET own1 1 own0 1 own2 1\r\n", 1, LEVEL_CHANGES},
-    {"MULTI\r\nINCR own2\r\nINCR own0\r\nEXEC\r\n", 4, LEVEL_CHANGES},
-    {"EVAL \"return redis.call('INCR', 'own0')\" 1 own1\r\n", 1, LEVEL_TRACED_WRITES},
+    {"INCR tracked0\r\n", 1, LEVEL_CHANGES},
+    {"MSET tracked1 1 tracked0 1 tracked2 1\r\n", 1, LEVEL_CHANGES},
+    {"MULTI\r\nINCR tracked2\r\nINCR tracked0\r\nEXEC\r\n", 4, LEVEL_CHANGES},
+    {"EVAL \"return redis.call('INCR', 'tracked0')\" 1 tracked1\r\n", 1, LEVEL_TRACED_WRITES},
 };
 
 static void send(struct own_writes *o, const char *commands, unsigned count)
@@ -49,7 +50,7 @@ static void take_last_reply(struct own_writes *o)
         way = sim_cluster_has_level(o->workload->network, writes[way].level) ? way : 0;
         o->is_invalidated = false;
         send(o, writes[way].commands, writes[way].count);
-        send(o, "GET own3\r\n", 1);
+        send(o, "GET tracked3\r\n", 1);
     } else if (o->is_invalidated) {
         tally_add(&o->invalidated, o->workload->world, 1);
     } else {
@@ -80,7 +81,7 @@ static void on_connected(void *owner)
 {
     struct own_writes *o = owner;
     o->awaited = 0;
-    send(o, "HELLO 3\r\nCLIENT TRACKING ON\r\nGET own0\r\n", 3);
+    send(o, "HELLO 3\r\nCLIENT TRACKING ON\r\nGET tracked0\r\n", 3);
 }
 
 static void fire_act(void *owner, void *item, uint64_t tag)
@@ -103,7 +104,7 @@ static void fire_act(void *owner, void *item, uint64_t tag)
         return;
     }
     if (o->conn != NULL && o->awaited == 0) {
-        send(o, "GET own0\r\n", 1);
+        send(o, "GET tracked0\r\n", 1);
     } else if (o->conn == NULL && !sim_env_is_away(e) && e->number != 0 && !e->is_older) {
         o->awaited = 1; /* until it is connected */
         o->sent_us = now_us;
