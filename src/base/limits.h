@@ -124,6 +124,18 @@
 #define LIMIT_QUERY_CLAUSES 8192u
 /* Limits the offset and the count of a search together. So it limits a KNN that is sorted anew. */
 #define LIMIT_SEARCH_HITS 100000u
+/* Limits the labels of a time series, with 8 bytes more for each. */
+#define LIMIT_SERIES_LABELS_BYTES (64u * KIB)
+/* Limits the rules that one time series is the source of. */
+#define LIMIT_SERIES_RULES 32u
+/* Limits the buckets that wait in a source for the destination of one rule. */
+#define LIMIT_SERIES_QUEUED 1048576u
+/* Limits the series that one TS.MADD names in one group. */
+#define LIMIT_SERIES_MADD_KEYS 65536u
+/* Limits the arguments of a query of time series. */
+#define LIMIT_SERIES_QUERY_BYTES (128u * KIB)
+/* Limits the samples in the reply to such a query. */
+#define LIMIT_SERIES_REPLY_SAMPLES 1048576u
 /* Limits the text of a score or another floating-point number. */
 #define LIMIT_FLOAT_BYTES (5u * KIB - 1u)
 /* Limits the total size of the strings that one BITOP reads. A key counts each time it is named. */

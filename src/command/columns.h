@@ -20,6 +20,7 @@ enum command_preparation {
     PREPARE_SEARCH,
     PREPARE_INDEX_INFO,
     PREPARE_INDEX_LIST,
+    PREPARE_SERIES_QUERY,
     /* The preparations from here on change what other commands do, or end them. */
     PREPARE_FIRST_WITH_EFFECT,
     PREPARE_SCRIPT_FLUSH = PREPARE_FIRST_WITH_EFFECT,

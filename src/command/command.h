@@ -104,6 +104,7 @@ enum command_section {
     SECTION_JSON,
     SECTION_BLOOM,
     SECTION_SEARCH,
+    SECTION_TIMESERIES,
 };
 
 /* This describes to COMMAND INFO the keys that follow an option. */
@@ -354,7 +355,8 @@ struct command {
     bool serves_subscribers; /* A connection that only listens may send it. */
     bool is_of_sentinel;     /* The port that is only a Sentinel has it. */
     bool runs_on_any_node;   /* It is LOCAL, but needs no connection, so a script may call it. */
-    bool only_asks_nodes;    /* It is prepared from the nodes' memory, without any group. */
+    bool follows_links;   /* It may read keys that its keys name; see command_asks_for_gateway. */
+    bool only_asks_nodes; /* It is prepared from the nodes' memory, without any group. */
     const char *since;
     const char *complexity; /* NULL where Redis has none */
     const char *summary;
@@ -381,6 +383,17 @@ static inline const struct command *command_extended(const struct command *comma
 {
     bool is_needed = command->extension != NULL && command->is_extended(args, arg_count);
     return is_needed ? command->extension : command;
+}
+
+/*
+ * A lone read with follows_links tries its group first, and gives this error if it needs other
+ * keys. The gateway then runs it, as it always does within a transaction. No client sees the error.
+ */
+#define COMMAND_ASKS_FOR_GATEWAY "ERR the command needs the keys of several groups"
+
+static inline bool command_asks_for_gateway(const struct command *command, struct bytes reply)
+{
+    return command->follows_links && bytes_equal_text(reply, "-" COMMAND_ASKS_FOR_GATEWAY "\r\n");
 }
 
 /* Most commands on keys share these facts. */

@@ -142,6 +142,16 @@ static const struct rule {
     [COMMAND_ID_BF_MADD] = {EVENT_BF_ADD, WRITES},
     [COMMAND_ID_BF_INSERT] = {EVENT_BF_ADD, WRITES},
     [COMMAND_ID_BF_LOADCHUNK] = {EVENT_BF_LOADCHUNK, WRITES},
+    [COMMAND_ID_TS_CREATE] = {EVENT_TS_CREATE, WRITES},
+    [COMMAND_ID_TS_ALTER] = {EVENT_TS_ALTER, WRITES},
+    [COMMAND_ID_TS_ADD] = {EVENT_TS_ADD, WRITES},
+    [COMMAND_ID_TS_MADD] = {EVENT_TS_ADD, WRITES},
+    [COMMAND_ID_TS_INCRBY] = {EVENT_TS_INCRBY, WRITES},
+    [COMMAND_ID_TS_DECRBY] = {EVENT_TS_DECRBY, WRITES},
+    [COMMAND_ID_TS_DEL] = {EVENT_TS_DEL, WRITES},
+    [COMMAND_ID_TS_DELIVER] = {EVENT_TS_ADD_DEST, WRITES},
+    [COMMAND_ID_TS_CREATERULE] = {EVENT_TS_CREATERULE_SRC, WRITES},
+    [COMMAND_ID_TS_DELETERULE] = {EVENT_TS_DELETERULE_SRC, WRITES},
 };
 
 bool command_has_events(const struct command *command)
@@ -188,6 +198,10 @@ static enum event event_of(const struct command_call *call, const struct touch *
         return bytes_equal_nocase(call->args[4], "right") ? EVENT_RPUSH : usual;
     case COMMAND_ID_SMOVE:
         return bytes_equal(t->key, call->args[2]) ? EVENT_SADD : usual;
+    case COMMAND_ID_TS_CREATERULE:
+        return bytes_equal(t->key, call->args[2]) ? EVENT_TS_CREATERULE_DEST : usual;
+    case COMMAND_ID_TS_DELETERULE:
+        return bytes_equal(t->key, call->args[2]) ? EVENT_TS_DELETERULE_DEST : usual;
     case COMMAND_ID_ZADD:
         return increments(call) ? EVENT_ZINCR : usual;
     case COMMAND_ID_ZMPOP:

@@ -2,7 +2,6 @@
  * This file runs the reading FT commands within a transaction or a script, at its gateway. They
  * have the same routines as alone, but a search first judges what the transaction has changed.
  */
-#include "base/assert.h"
 #include "base/protocol/resp_reply.h"
 #include "base/protocol/resp_writer.h"
 #include "command/script/script.h"
@@ -68,15 +67,8 @@ enum command_result command_run_by_index(struct command_call *call)
     if (call->view == NULL) {
         return command_reply_prepared(call);
     }
-    struct command_call own = *call;
+    struct command_call own = script_take_rights(call);
     const struct write_set *changes = container_of(call->view, struct write_set, base);
-    if (!call->is_in_script) {
-        struct sandbox_program none;
-        unsigned flags = 0;
-        bool is_read =
-            script_program_read(call->args[--own.arg_count], &none, &flags, &call->runner->rights);
-        ensure(is_read); /* This node has appended it. */
-    }
     enum command_preparation job = call->command->preparation;
     bool has_no_indexes = write_set_has_flushed(changes, 0); /* They all belong to database 0. */
     if (has_no_indexes && job == PREPARE_INDEX_LIST) {

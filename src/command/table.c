@@ -539,6 +539,7 @@ static const struct section {
     [SECTION_JSON] = {"json", CATEGORY_JSON},
     [SECTION_BLOOM] = {"bf", CATEGORY_BLOOM},
     [SECTION_SEARCH] = {"search", CATEGORY_SEARCH},
+    [SECTION_TIMESERIES] = {"timeseries", CATEGORY_TIMESERIES},
 };
 
 const char *command_section_name(const struct command *command)

@@ -48,10 +48,10 @@ node_lib = static_library(
         'zookeeper/members.c',
     ),
     include_directories: root_inc,
-    dependencies: [cluster_dep, disk_dep, doctor_dep, front_dep, members_dep, scrub_dep, sentinel_dep],
+    dependencies: [cluster_dep, disk_dep, doctor_dep, front_dep, members_dep, scrub_dep, sentinel_dep, timeseries_dep],
 )
 node_dep = declare_dependency(
     link_with: node_lib,
     include_directories: root_inc,
-    dependencies: [cluster_dep, disk_dep, doctor_dep, front_dep, members_dep, scrub_dep, sentinel_dep],
+    dependencies: [cluster_dep, disk_dep, doctor_dep, front_dep, members_dep, scrub_dep, sentinel_dep, timeseries_dep],
 )

@@ -133,6 +133,7 @@ void node_create_group(struct node *node, uint16_t number, uint32_t placed)
         .cuts = node->cuts,
         .census = number != NODE_GROUP_METADATA ? node->census : NULL,
         .loans = &node->loans,
+        .outbox = &node->outbox,
         .indexes = node->indexes,
         .scripts = &node->scripts,
         .recency = node->recency,

@@ -46,6 +46,9 @@ enum status node_derive(void *owner, struct store_derivation *d)
 
 void node_indexes_flush(struct node *node)
 {
+    if (node->cluster.state == NODE_STATE_RUNNING) {
+        timeseries_flush(&node->services.timeseries);
+    }
     if (indexes_are_any(node->indexes)) {
         search_flush(&node->services.search);
         indexes_flush(node->indexes,

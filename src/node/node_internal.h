@@ -17,6 +17,7 @@
 #include "gateway/scrub/scrub.h"
 #include "gateway/search/search.h"
 #include "gateway/settings/settings.h"
+#include "gateway/timeseries/timeseries.h"
 #include "gateway/txn/combine/combine.h"
 #include "gateway/users/users.h"
 #include "model/evict/census_channel.h"
@@ -133,6 +134,7 @@ struct node {
     struct store store;
     struct loans loans;
     struct indexes *indexes;
+    struct ts_outbox outbox;
     struct birth_wait birth_wait;
     uint32_t recovered;          /* that of the map, once the feeds have begun anew */
     struct snapshots *snapshots; /* NULL: the store is volatile */
@@ -178,6 +180,7 @@ struct node {
         struct gateway_members members;
         struct gateway_scrub scrub;
         struct gateway_search search;
+        struct gateway_timeseries timeseries;
     } services;
     struct pubsub *pubsub;
     struct key_counts *key_counts;

@@ -58,6 +58,7 @@ void node_services_create(struct node *node)
                     .recover = node_recover,
                     .owner = c},
         .search = {all, .indexes = node->indexes},
+        .timeseries = {all, node->indexes, .outbox = &node->outbox},
         .scrub = {all,
                   .cuts = node->cuts,
                   .groups = node->groups,
@@ -74,6 +75,7 @@ void node_services_create(struct node *node)
     routines_register(all, &members_service, &s->members);
     routines_register(all, &scrub_service, &s->scrub);
     routines_register(all, &search_service, &s->search);
+    routines_register(all, &timeseries_service, &s->timeseries);
     routines_register(all, &server_service, &node->server);
     routines_register(all, &reports_service, c);
     node->scripts.functions = &s->scripts.functions;

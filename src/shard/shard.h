@@ -241,6 +241,7 @@ struct shard_options {
     struct snapshots *snapshots; /* NULL if snapshots are neither sent nor received */
     struct cuts *cuts;           /* NULL if no backup is ever taken */
     struct loans *loans;         /* NULL if no group of the node ever splits */
+    struct ts_outbox *outbox;    /* NULL if no rule of a time series is ever carried out */
     struct indexes *indexes;     /* NULL if nothing is ever searched */
     struct scripts *scripts;     /* NULL if no script is ever submitted */
     struct recency *recency;     /* NULL if only writes count as uses */

@@ -4,14 +4,17 @@
 #include "base/protocol/resp_writer.h"
 #include "command/rdb/module.h"
 
-/* Returns NULL behind the last. Search follows the modules that have types. */
+/* Returns NULL behind the last. The modules whose types are in dumps come first. */
 static const char *module_name(size_t i)
 {
+    static const char *const others[] = {"search", "timeseries"};
     size_t types = 0;
     while (rdb_modules[types] != NULL) {
         types++;
     }
-    return i < types ? rdb_modules[i]->name : i == types ? "search" : NULL;
+    return i < types                      ? rdb_modules[i]->name
+           : i - types < COUNT_OF(others) ? others[i - types]
+                                          : NULL;
 }
 
 void modules_write(struct command_call *call, uint8_t resp)

@@ -155,6 +155,9 @@ static enum command_result dump_run(struct command_call *call)
     if (rdb_module_of(object.type) != NULL) {
         return dump_module(call, &object);
     }
+    if (object.type == OBJECT_TYPE_TIMESERIES) {
+        return command_fail(call, "ERR a time series cannot be dumped; use TS.INFO and TS.RANGE");
+    }
     /* Below this level, a replica may run an older build, whose reply must be the same. */
     if (call->level < LEVEL_SETS) {
         return command_fail(call, "ERR only strings can be dumped here");

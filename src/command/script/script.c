@@ -290,6 +290,18 @@ static bool take_rights(struct bytes *prepared, struct bytes *out_rights)
     return true;
 }
 
+struct command_call script_take_rights(const struct command_call *call)
+{
+    struct command_call own = *call;
+    struct sandbox_program none;
+    unsigned flags = 0;
+    bool is_read =
+        call->is_in_script ||
+        script_program_read(call->args[--own.arg_count], &none, &flags, &call->runner->rights);
+    ensure(is_read); /* This node has appended it. */
+    return own;
+}
+
 void script_program_restrict(struct buf *program, struct bytes rights)
 {
     struct bytes plain = buf_bytes(program);

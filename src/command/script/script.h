@@ -174,6 +174,11 @@ uint64_t script_mark(const struct command *command, const struct bytes *args, si
  * need not know the users.
  */
 void script_program_restrict(struct buf *program, struct bytes rights);
+/*
+ * Outside a script, the last argument of a command with COMMAND_BY_INDEX is an empty program with
+ * such rights. This gives them to the runner, and returns the call without that argument.
+ */
+struct command_call script_take_rights(const struct command_call *call);
 /* Only the gateway could act on no-cluster, so its bit tells the runner of CLIENT NO-TOUCH. */
 #define SCRIPT_NO_TOUCH ((unsigned)SANDBOX_NO_CLUSTER)
 /* Asks for these parts of a trace (enum trace_part), or for SCRIPT_NO_TOUCH. */

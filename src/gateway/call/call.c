@@ -56,6 +56,7 @@ void call_start(struct call *c, struct router *router, const struct call_request
         .command = command,
         .args = all,
         .arg_count = arg_count,
+        .database = request->database,
         .resp = request->resp != 0 ? request->resp : 2,
         .pipeline = request->pipeline != NULL ? request->pipeline : &c->pipeline,
         .reply = &c->reply,

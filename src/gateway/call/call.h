@@ -19,6 +19,7 @@ struct call_request {
     uint8_t optional_count;   /* So many more are sent. */
     const struct bytes *keys; /* If there are any, they stand in place of `args`. */
     size_t key_count;
+    uint8_t database;
     uint8_t resp;                     /* 0 selects RESP2 */
     uint16_t pass;                    /* for the call's own pipeline, see router_pipeline.pass */
     uint32_t writer;                  /* for the call's own pipeline, see router_pipeline.writer */

@@ -221,6 +221,21 @@ static bool is_replaced(const struct router *r, const struct router_batch *b)
     return leader != 0 && leader != b->target;
 }
 
+/*
+ * A read that needs other groups returns to its pipeline, as one does that is beyond the turn's
+ * budget. So the reads behind it run again, after its owner has taken it over.
+ */
+static enum shard_verdict revise(struct router_subrequest *t, enum shard_verdict verdict)
+{
+    if (verdict != SHARD_DONE ||
+        !command_asks_for_gateway(t->request->command, buf_bytes(&t->reply))) {
+        return verdict;
+    }
+    reached("router: a read asks for the gateway");
+    t->asks_for_gateway = true;
+    return SHARD_FULL;
+}
+
 /* Handles the verdict on one subrequest of the current transmission. Any reply is in t->reply. */
 static void judge(struct router *r,
                   struct router_subrequest *t,
@@ -292,6 +307,7 @@ static void on_shard_done(struct shard_request *shard, enum shard_verdict verdic
         b->in_shard--;
         const struct router_request *request = t->request;
         uint32_t riders = 0;
+        verdict = revise(t, verdict);
         if (verdict == SHARD_DONE && !t->is_write && t->request->subrequest->next_part == NULL) {
             t->request->read_index = shard->read.index;
             t->changed_at = shard->changed_at;
@@ -542,7 +558,7 @@ void router_receive_replies(struct router *r, uint32_t node, struct forward_read
         b->is_guessed = false;
         t->changed_at = reply.has_versions ? reply.changed_at : VERSION_UNKNOWN;
         take_reply(r, &t->reply, reader, reply.reply);
-        judge(r, t, verdict_of(reply.verdict), reply.leader);
+        judge(r, t, revise(t, verdict_of(reply.verdict)), reply.leader);
         router_batch_settle(r, b);
     }
     /* Failed transmissions end only now, so that all replies in the message still count for them.

@@ -357,7 +357,7 @@ bool router_is_good(struct router *r,
                entry_is_read(&reader);
     }
     if ((command->flags & COMMAND_INTERNAL) != 0 && command->id != COMMAND_ID_BANDSIZE &&
-        command->id != COMMAND_ID_DELTYPED) {
+        command->id != COMMAND_ID_DELTYPED && command->section != SECTION_TIMESERIES) {
         /* The trait would also let VERSIONS into the groups that a load has closed. */
         bool is_for_group = group > 0 || command_has_trait(command, TRAIT_IN_GROUP_0) ||
                             command->id == COMMAND_ID_VERSIONS;

@@ -146,6 +146,7 @@ struct router_subrequest {
     uint8_t range_version;  /* as in the command */
     bool is_write;          /* the command goes into the log */
     bool has_place;         /* a read logged among writes; is_write is set too */
+    bool asks_for_gateway;  /* Its group cannot answer this read alone. */
     bool is_freeing;        /* a write that is accepted even when the disks are full */
     bool is_stamped;        /* a large command already has its sequence and watermark */
     bool is_sent;           /* sent in the current transmission, with no verdict yet */

@@ -198,6 +198,7 @@ static void subrequest_init(struct router_subrequest *t,
     t->slot_end = t->router->options.slots->ranges[route->group].end;
     t->resends = 0;
     t->warm_riders = 0;
+    t->asks_for_gateway = false;
     t->is_write = (command->flags & COMMAND_WRITE) != 0;
     t->has_place = false;
     t->is_freeing = (command->flags & COMMAND_FREES) != 0;

@@ -120,8 +120,9 @@ enum router_outcome {
     ROUTER_REFUSED, /* not executed, and it never will be (DUP-6) */
     ROUTER_UNKNOWN, /* may have been executed or may still be, or the reply was lost */
     /*
-     * Not executed, because its group has split, and the slot table has that split. During done(),
-     * `args` are valid again, and what is submitted to the pipeline takes the request's place.
+     * Not executed, because its group has split, and the slot table has that split, or because it
+     * asks for the gateway (command_asks_for_gateway). During done(), `args` are valid again, and
+     * what is submitted to the pipeline takes the request's place.
      */
     ROUTER_MOVED,
 };

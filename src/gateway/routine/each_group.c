@@ -39,31 +39,54 @@ bool routine_ask_past_splits(struct routine *routine, const struct call_request 
     return true;
 }
 
+bool routine_ask_many(struct routine *routine,
+                      const struct call_request *requests,
+                      size_t count,
+                      routine_call_fn take,
+                      void *context)
+{
+    struct round *round = round_create(routine, (uint32_t)count);
+    for (size_t i = 0; i < count; i++) {
+        call_start(&round->calls[i], routine->all->router, &requests[i]);
+    }
+    /* The pause fails only once the router has gone. */
+    bool is_good = count == 0 || fiber_pause(routine->fiber);
+    for (size_t i = 0; i < count; i++) {
+        is_good = is_good && take(routine, i, &round->calls[i], context);
+        call_deinit(&round->calls[i]);
+    }
+    mem_free(round);
+    return is_good;
+}
+
+struct asking {
+    struct call_request *requests;
+    routine_take_fn take;
+    void *context;
+};
+
+static bool take_of_group(struct routine *routine, size_t i, const struct call *call, void *context)
+{
+    const struct asking *a = context;
+    bool is_moved = call->outcome == REPLY_MOVED;
+    call = is_moved ? &routine->call : call;
+    return (!is_moved || routine_ask_past_splits(routine, &a->requests[i])) &&
+           routine_has_value(routine, call) &&
+           a->take(routine, (struct group_answer){a->requests[i].group, call->value}, a->context);
+}
+
 static bool ask_some(struct routine *routine,
                      struct call_request request,
                      uint32_t count,
                      routine_take_fn take,
                      void *context)
 {
-    uint32_t first = request.group;
-    struct round *round = round_create(routine, count);
-    for (uint32_t i = 0; i < count; i++) {
-        request.group = first + i;
-        call_start(&round->calls[i], routine->all->router, &request);
+    struct asking a = {mem_alloc(count * sizeof request), take, context};
+    for (uint32_t i = 0; i < count; i++, request.group++) {
+        a.requests[i] = request;
     }
-    bool is_good = fiber_pause(routine->fiber); /* It is false only once the router has gone. */
-    for (uint32_t i = 0; i < count; i++) {
-        const struct call *call = &round->calls[i];
-        request.group = first + i;
-        if (is_good && call->outcome == REPLY_MOVED) {
-            is_good = routine_ask_past_splits(routine, &request);
-            call = &routine->call;
-        }
-        is_good = is_good && routine_has_value(routine, call) &&
-                  take(routine, (struct group_answer){request.group, call->value}, context);
-        call_deinit(&round->calls[i]);
-    }
-    mem_free(round);
+    bool is_good = routine_ask_many(routine, a.requests, count, take_of_group, &a);
+    mem_free(a.requests);
     return is_good;
 }
 

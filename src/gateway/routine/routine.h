@@ -12,7 +12,7 @@
 #include "gateway/call/call.h"
 #include "replication/peer/channel.h"
 
-#define ROUTINE_SERVICES_MAX 9u
+#define ROUTINE_SERVICES_MAX 10u
 
 struct routine;
 typedef void (*routine_fn)(struct routine *routine);
@@ -256,6 +256,13 @@ MUST_CHECK bool routine_ask_each_group(struct routine *routine,
                                        const struct call_request *request,
                                        routine_take_fn take,
                                        void *context);
+typedef bool (*routine_call_fn)(struct routine *routine, size_t i, const struct call *c, void *ctx);
+/* Sends all requests at once, and hands over their calls in order, however those have ended. */
+MUST_CHECK bool routine_ask_many(struct routine *routine,
+                                 const struct call_request *requests,
+                                 size_t count,
+                                 routine_call_fn take,
+                                 void *context);
 /* Fills an empty buffer with the groups that answer no read in that time, as in "0,3,7". */
 MUST_CHECK bool routine_find_lost_groups(struct routine *routine,
                                          const char *metadata_key, /* is read in group 0 */

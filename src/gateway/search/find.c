@@ -1,5 +1,6 @@
 /* This file carries out FT.SEARCH. */
 #include "gateway/search/internal.h"
+#include "model/query/labels.h"
 
 /* A page that begins so late is found first, and its contents are asked for afterwards. */
 #define DEEP_OFFSET 32u
@@ -196,4 +197,37 @@ void search_run(struct routine *routine)
     }
     schema_unref(schema);
     buf_deinit(&args);
+}
+
+bool search_labels(struct routine *routine,
+                   struct bytes query,
+                   struct omap *out_keys,
+                   uint64_t *out_total)
+{
+    struct buf most = buf_empty(BUF_UNBOUNDED);
+    struct buf args = buf_empty(BUF_UNBOUNDED);
+    struct schema *schema = labels_schema_create();
+    struct search_hit hit;
+    buf_printf(&most, "%u", LIMIT_SEARCH_HITS);
+    struct bytes words[] = {query,
+                            bytes_of_text("NOCONTENT"),
+                            bytes_of_text("LIMIT"),
+                            bytes_of_text("0"),
+                            buf_bytes(&most)};
+    search_args_append(&args, words, COUNT_OF(words));
+    struct gathering g = {schema, buf_bytes(&args), LIMIT_SEARCH_HITS, .total = 0};
+    bool is_good = search_gather(routine, &g);
+    omap_each(item, &g.hits) {
+        struct bytes encoded = blob_bytes(item.value);
+        is_good = is_good && view_spend(&routine->view, WORK_SEEK);
+        if (is_good && search_hit_take(&encoded, &hit)) {
+            omap_put(out_keys, hit.key, NULL);
+        }
+    }
+    *out_total = g.total;
+    omap_deinit(&g.hits);
+    schema_unref(schema);
+    buf_deinit(&args);
+    buf_deinit(&most);
+    return is_good;
 }

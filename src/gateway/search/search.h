@@ -25,6 +25,12 @@ extern const struct service search_service;
 /* Call it in each turn. A node that has indexes now and then looks whether they still exist. */
 void search_flush(struct gateway_search *g);
 
+/* Searches the index of labels (query/labels.h), and adds its first hits to a set of keys. */
+MUST_CHECK bool search_labels(struct routine *routine,
+                              struct bytes query,
+                              struct omap *out_keys,
+                              uint64_t *out_total);
+
 /* Backups have the catalog as a sequence of sized definitions, in the order of their names. */
 MUST_CHECK bool search_catalog_read(struct routine *routine, struct buf *out);
 /* Returns false, with an error reply, unless the bytes are such a catalog. */

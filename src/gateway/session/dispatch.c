@@ -33,10 +33,7 @@
 #define COMMAND_STEPS 200u
 #define ARGUMENT_STEPS 100u
 
-static void send_on(struct session_request *r,
-                    const struct txn_command *c,
-                    uint8_t resp,
-                    struct buf *memory);
+static void send_on(struct session_request *r, const struct txn_command *c, struct buf *memory);
 
 void session_on_routed(struct router_request *route)
 {
@@ -49,7 +46,14 @@ void session_on_routed(struct router_request *route)
                                 route->args,
                                 route->arg_count,
                                 .database = route->database};
-        send_on(r, &c, route->resp, NULL);
+        uint8_t current = session->client.resp; /* A later HELLO may have changed it. */
+        session->client.resp = route->resp;
+        if (c.command->follows_links) {
+            session_multi_submit(r, &c, NULL); /* Its one key cannot have been divided. */
+        } else {
+            send_on(r, &c, NULL);
+        }
+        session->client.resp = current;
         return;
     }
     if (session->is_gone && route->outcome == ROUTER_REFUSED) {
@@ -222,22 +226,16 @@ static bool reads_standby(const struct session *session, const struct command *c
            txn_reads_standby(session->server->options.txn, command);
 }
 
-/* After a split a command comes here again, and a later HELLO may have changed the protocol. */
-static void send_on(struct session_request *r,
-                    const struct txn_command *c,
-                    uint8_t resp,
-                    struct buf *memory)
+/* After a split a command comes here again. */
+static void send_on(struct session_request *r, const struct txn_command *c, struct buf *memory)
 {
     struct session *session = r->session;
-    uint8_t current = session->client.resp;
-    session->client.resp = resp;
     if (txn_needs(session->server->router, c->command, c->args, c->arg_count) ||
         flushes_groups(session->server, c->command) || reads_standby(session, c->command)) {
         session_multi_submit(r, c, memory);
     } else if (session->client.topology == NULL || !session_route_own(r, c)) {
         session_route(r, c, memory, session_on_routed);
     }
-    session->client.resp = current;
 }
 
 static void submit(struct session_request *r, const struct txn_command *c)
@@ -254,7 +252,7 @@ static void submit(struct session_request *r, const struct txn_command *c)
         struct buf memory = buf_empty(BUF_UNBOUNDED);
         session->front->give(session, &memory);
         session->command_bytes = 0;
-        send_on(r, &variant, session->client.resp, &memory);
+        send_on(r, &variant, &memory);
         buf_deinit(&memory);
         return;
     }
@@ -262,7 +260,7 @@ static void submit(struct session_request *r, const struct txn_command *c)
     if (r->kept_args != NULL && (c->command->flags & COMMAND_PREPARED) == 0) {
         variant.args = r->kept_args;
     }
-    send_on(r, &variant, session->client.resp, NULL);
+    send_on(r, &variant, NULL);
 }
 
 /*
@@ -440,7 +438,7 @@ static bool is_of_pubsub(const struct session *session, const struct command *co
  */
 static bool needs_place(const struct session *session, const struct command *command)
 {
-    if (command->section == SECTION_SEARCH) {
+    if (command->section == SECTION_SEARCH || command->policy == COMMAND_BY_INDEX) {
         return true; /* It must see the earlier writes, and that an earlier flush took its index. */
     }
     if (is_queued(session, command) || session_may_pend(session, command)) {

@@ -324,7 +324,7 @@ void plan_add_watches(struct txn_plan *plan, struct txn_manager *m, const struct
 static bool runs_once(const struct txn_plan *plan, const struct txn_command *c)
 {
     bool may_be_logged = !plan->is_reading || plan->group_count > 1 || plan->has_whole;
-    return command_needs_gateway(c->command, c->args, c->arg_count) ||
+    return command_needs_gateway(c->command, c->args, c->arg_count) || c->command->follows_links ||
            ((c->command->flags & COMMAND_INEXACT) != 0 && may_be_logged);
 }
 

@@ -87,6 +87,17 @@ static const struct {
     [EVENT_BF_RESERVE] = {"bf.reserve", EVENTS_MODULE},
     [EVENT_BF_ADD] = {"bf.add", EVENTS_MODULE},
     [EVENT_BF_LOADCHUNK] = {"bf.loadchunk", EVENTS_MODULE},
+    [EVENT_TS_CREATE] = {"ts.create", EVENTS_MODULE},
+    [EVENT_TS_ALTER] = {"ts.alter", EVENTS_MODULE},
+    [EVENT_TS_ADD] = {"ts.add", EVENTS_MODULE},
+    [EVENT_TS_INCRBY] = {"ts.incrby", EVENTS_MODULE},
+    [EVENT_TS_DECRBY] = {"ts.decrby", EVENTS_MODULE},
+    [EVENT_TS_DEL] = {"ts.del", EVENTS_MODULE},
+    [EVENT_TS_ADD_DEST] = {"ts.add:dest", EVENTS_MODULE},
+    [EVENT_TS_CREATERULE_SRC] = {"ts.createrule:src", EVENTS_MODULE},
+    [EVENT_TS_CREATERULE_DEST] = {"ts.createrule:dest", EVENTS_MODULE},
+    [EVENT_TS_DELETERULE_SRC] = {"ts.deleterule:src", EVENTS_MODULE},
+    [EVENT_TS_DELETERULE_DEST] = {"ts.deleterule:dest", EVENTS_MODULE},
 };
 
 const char *event_name(enum event event)

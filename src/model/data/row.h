@@ -207,6 +207,7 @@ enum object_type {
     OBJECT_TYPE_STREAM = 6,
     OBJECT_TYPE_JSON = 7,
     OBJECT_TYPE_BLOOM = 8,
+    OBJECT_TYPE_TIMESERIES = 9,
     OBJECT_TYPE_END
 };
 
@@ -238,7 +239,7 @@ struct object {
 
 static inline bool object_may_be_quiet(enum object_type type)
 {
-    return type == OBJECT_TYPE_STREAM || type == OBJECT_TYPE_ZSET;
+    return type == OBJECT_TYPE_STREAM || type == OBJECT_TYPE_ZSET || type == OBJECT_TYPE_TIMESERIES;
 }
 
 /* Returns true if the value in a row is what clients read, so that the change feed may carry it. */

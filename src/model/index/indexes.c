@@ -3,6 +3,8 @@
 
 #include "base/mem.h"
 #include "model/index/internal.h"
+#include "model/keyspace/timeseries/series.h"
+#include "model/query/labels.h"
 
 /* A changed key costs a write-back as much as so many further bytes of a document do. */
 #define KEY_DEBT_BYTES 256u
@@ -38,6 +40,25 @@ struct partition *index_partition(const struct index *index, const struct keyspa
 bool indexes_are_any(const struct indexes *ix)
 {
     return ix->indexer.is_on || ix->catalog.count > 0;
+}
+
+bool indexes_are_defined(const struct indexes *ix)
+{
+    return ix->catalog.count > (ix->has_labels ? 1u : 0u);
+}
+
+bool indexes_have_labels(const struct indexes *ix)
+{
+    return ix->has_labels;
+}
+
+void indexes_want_labels(struct indexes *ix)
+{
+    if (!ix->has_labels) {
+        struct schema *s = labels_schema_create();
+        omap_put_pointer(&ix->catalog, bytes_of(&s->id, sizeof s->id), s);
+        ix->has_labels = ix->must_place = true;
+    }
 }
 
 bool indexes_lag(const struct indexes *ix, uint64_t id)
@@ -111,14 +132,31 @@ unsigned indexes_built_per_mille(const struct indexes *ix)
 
 /* ---- changes --------------------------------------------------------------------------------- */
 
+static bool has_type(const struct object *object, enum object_type type)
+{
+    return object != NULL && object->type == type;
+}
+
+/* A sample changes nothing that the index of labels has. */
+static bool is_relabeled(const struct view_change *change)
+{
+    struct ts_facts old = ts_facts_of(change->old);
+    struct ts_facts new = ts_facts_of(change->new);
+    return old.labels_hash != new.labels_hash || old.has_rules != new.has_rules;
+}
+
 static void on_changed(struct view_indexer *indexer, const struct view_change *change)
 {
     struct indexes *ix = container_of(indexer, struct indexes, indexer);
+    if (!ix->has_labels && is_relabeled(&(struct view_change){.new = change->new})) {
+        indexes_want_labels(ix);
+    }
     index_each(index, ix)
     {
         const struct schema *s = index->schema;
-        bool is_document = change->old_type == s->type || change->new_type == s->type;
-        if (schema_covers(s, change->key) && (is_document || schema_lists_keys(s))) {
+        bool is_document = has_type(change->old, s->type) || has_type(change->new, s->type);
+        is_document = is_document && (s->id != LABELS_INDEX_ID || is_relabeled(change));
+        if ((is_document || schema_lists_keys(s)) && schema_covers(s, change->key)) {
             index->changed_in = ix->begun + 1;
             store_owe(ix->options.store, KEY_DEBT_BYTES + (is_document ? change->bytes : 0));
         }
@@ -155,6 +193,13 @@ void indexes_set_catalog(struct indexes *ix, struct bytes definitions)
             ix->must_place |= !omap_has(&old, id);
         }
     }
+    uint64_t labels = LABELS_INDEX_ID;
+    struct omap_item kept;
+    struct bytes id = bytes_of(&labels, sizeof labels);
+    if (!omap_has(&ix->catalog, id) && omap_get(&old, id, &kept)) {
+        omap_put_pointer(&ix->catalog, id, schema_ref(omap_pointer_of(&kept)));
+    }
+    ix->has_labels = omap_has(&ix->catalog, id);
     ix->must_place |= old.count != ix->catalog.count;
     clear_catalog(&old);
 }

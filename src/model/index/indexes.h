@@ -44,6 +44,11 @@ struct view_indexer *indexes_indexer(struct indexes *ix);
 /* Says which indexes the cluster has, as a sequence of sized definitions (query/schema.h). */
 void indexes_set_catalog(struct indexes *ix, struct bytes definitions);
 bool indexes_are_any(const struct indexes *ix);
+/* Returns true if there are any but that of labels. */
+bool indexes_are_defined(const struct indexes *ix);
+/* A node has the index of labels (query/labels.h) from its first use or its first label on. */
+void indexes_want_labels(struct indexes *ix);
+bool indexes_have_labels(const struct indexes *ix);
 /* Returns true if a job on this index would have to wait for a write-back. */
 bool indexes_lag(const struct indexes *ix, uint64_t id);
 /* Call it in each turn, before store_flush. Builds wait while the disk has no room to spare. */

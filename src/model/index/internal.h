@@ -67,6 +67,7 @@ struct indexes {
     uint64_t placed_for; /* a hash of the groups that the partitions are made for */
     uint64_t tidy_us;    /* Then they have been the same for long. It is 0 once that is handled. */
     uint64_t now_us; /* of the last turn, as the last write-back may come when there is no clock */
+    bool has_labels; /* The catalog has the built-in index, which no definition removes. */
     bool must_place;
     bool may_build;
     bool is_building;

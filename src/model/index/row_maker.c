@@ -1,6 +1,7 @@
 /* A key has one row for its extract, one posting for each term, and one row for a field's vectors.
  */
 #include "model/index/internal.h"
+#include "model/query/labels.h"
 
 void row_maker_init(struct row_maker *m, const struct schema *schema)
 {
@@ -25,7 +26,10 @@ struct bytes row_maker_extract(struct row_maker *m,
         return (struct bytes){0};
     }
     extractor_run(&m->extractor, view, key, object);
-    return buf_bytes(&m->extractor.extract);
+    struct bytes extract = buf_bytes(&m->extractor.extract);
+    /* The index does not hear of a series that comes or goes without labels. */
+    return s->id == LABELS_INDEX_ID && extract_of(extract).values.size == 0 ? (struct bytes){0}
+                                                                            : extract;
 }
 
 /* ---- postings -------------------------------------------------------------------------------- */

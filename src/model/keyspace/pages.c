@@ -201,7 +201,7 @@ uint64_t pages_sample(struct pages *p, uint64_t most, uint64_t bytes_max)
 
 uint32_t pages_add(struct pages *p)
 {
-    if (!view_has_pages(p->view) || p->extent.count == UINT32_MAX) {
+    if (!(view_has_pages(p->view) || p->is_scratch) || p->extent.count == UINT32_MAX) {
         pages_fail(p, STATUS_TOO_LARGE);
         return 0;
     }

@@ -22,6 +22,7 @@ struct pages {
     struct bytes key;
     struct extent extent; /* includes the pages added so far */
     bool has_waited;      /* A page was not cached. The caller may reset this. */
+    bool is_scratch;      /* The caller never saves it, so even a read may add pages. */
     uint32_t charge_min;  /* A changed page counts at least this. The caller may lower it. */
     /* private */
     uint32_t few_count; /* The first pages that were changed are in these arrays. */

@@ -3,6 +3,7 @@
 #include "model/keyspace/set.h"
 #include "model/keyspace/stream/stream.h"
 #include "model/keyspace/string/string.h"
+#include "model/keyspace/timeseries/series.h"
 #include "model/keyspace/verify.h"
 #include "model/keyspace/zset.h"
 
@@ -87,6 +88,8 @@ const struct type_ops type_table[OBJECT_TYPE_END] = {
             .remove = zset_remove,
             .load = zset_load,
             .verify = zset_verify,
+            .verify_row = zset_verify_row,
+            .verify_whole = zset_verify_whole,
             .needs_chore = zset_needs_chore,
             .sweep = zset_sweep,
             .has_scores = true,
@@ -99,6 +102,9 @@ const struct type_ops type_table[OBJECT_TYPE_END] = {
             .small_encoding = "stream",
             .large_encoding = "stream",
             .verify = stream_verify,
+            .verify_row = stream_verify_row,
+            .verify_whole = stream_verify_whole,
+            .is_log = true,
             .needs_chore = stream_needs_chore,
             .sweep = stream_sweep,
         },
@@ -109,4 +115,16 @@ const struct type_ops type_table[OBJECT_TYPE_END] = {
     [OBJECT_TYPE_BLOOM] = {.name = "MBbloom--",
                            .layout = LAYOUT_BYTES,
                            .page_bytes = SPARSE_PAGE_BYTES_MIN},
+    [OBJECT_TYPE_TIMESERIES] =
+        {
+            .name = "TSDB-TYPE",
+            .small_encoding = "raw",
+            .large_encoding = "raw",
+            .verify = ts_verify,
+            .verify_row = ts_verify_row,
+            .verify_whole = ts_verify_whole,
+            .is_log = true,
+            .needs_chore = ts_needs_chore,
+            .sweep = ts_sweep,
+        },
 };

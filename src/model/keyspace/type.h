@@ -22,7 +22,8 @@ enum type_layout {
     LAYOUT_BYTES, /* as of a string (string/string.h) */
 };
 
-/* Only trees have operations, and a stream has no elements, so many rows are nearly empty. */
+/* Only trees have operations, and streams and series have no elements, so many rows are nearly
+ * empty. */
 struct type_ops {
     const char *name; /* as TYPE answers it */
     /* OBJECT ENCODING answers these before and after the tree has got a seed. */
@@ -39,11 +40,15 @@ struct type_ops {
     /* These two are NULL if commands leave nothing for a chore to sweep. */
     bool (*needs_chore)(const struct object *object);
     void (*sweep)(struct tree *t); /* does one round */
+    /* These two check a tree that has an annex, before and after its items. They may be NULL. */
+    bool (*verify_row)(struct verifier *v);
+    bool (*verify_whole)(struct verifier *v);
     enum type_layout layout;
     uint32_t page_bytes; /* is a power of two with LAYOUT_BYTES, and else 0 */
     bool has_values;
     bool has_scores;  /* never together with values */
     bool is_sortable; /* SORT accepts it. */
+    bool is_log;      /* It grows at its end, and has an annex, so it exists even without items. */
     bool is_awaited;  /* A blocking command may wait for its elements. */
 };
 

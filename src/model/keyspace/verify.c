@@ -63,10 +63,11 @@ static void verify_block(struct verifier *v, struct bytes block)
 static void verify_root(struct verifier *v)
 {
     struct tree *t = &v->tree;
+    const struct type_ops *ops = type_ops(t->type);
     struct bytes root = t->path[t->height].block;
     v->balance = unused_hash(t->free_page) + t->expiries.count * promise_hash(PROMISE_TIMER, 0, 0);
-    require(v, t->type == OBJECT_TYPE_STREAM ? stream_verify_row(v) : t->count > 0);
-    require(v, t->type != OBJECT_TYPE_ZSET || zset_verify_row(v));
+    require(v, ops->is_log || t->count > 0);
+    require(v, ops->verify_row == NULL || ops->verify_row(v));
     require(v, t->count == block_elements(root, block_count(root)));
     require(v, t->expiries.horizon_ms <= INT64_MAX);
     verify_block(v, root);
@@ -152,10 +153,9 @@ void verifier_finish(struct verifier *v, struct view *pages)
         v->tree.height > 0) {
         verify_order(v);
     }
-    if (type == OBJECT_TYPE_STREAM && tree_is_good(&v->tree)) {
-        require(v, stream_verify_whole(v));
+    if (type_ops(type)->verify_whole != NULL && tree_is_good(&v->tree)) {
+        require(v, type_ops(type)->verify_whole(v));
     }
-    require(v, type != OBJECT_TYPE_ZSET || zset_verify_whole(v));
 }
 
 enum status verifier_close(struct verifier *v)

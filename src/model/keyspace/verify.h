@@ -16,7 +16,7 @@
 /* A verifier must not move while it is open. */
 struct verifier {
     uint64_t balance;
-    uint64_t serial;     /* of a stream */
+    uint64_t serial;     /* of a stream or a series */
     uint64_t item_bytes; /* verifier_finish measures this if verifier_measures the object. */
     bool is_damaged;
     uint8_t era; /* of a stream */
@@ -36,6 +36,7 @@ enum promise {
     PROMISE_ENTRY = 5,
     PROMISE_DROPPED = 6,
     PROMISE_CONSUMER = 7,
+    PROMISE_OF_SERIES = 8,
 };
 
 static inline uint64_t promise_hash(enum promise promise, uint64_t a, uint64_t b)

@@ -5,6 +5,7 @@
 #include "model/keyspace/bands.h"
 #include "model/keyspace/chores.h"
 #include "model/keyspace/history.h"
+#include "model/keyspace/timeseries/outbox.h"
 #include "model/keyspace/tree/tree.h"
 #include "model/keyspace/view_local_internal.h"
 
@@ -141,13 +142,10 @@ static void tell_indexer(struct view_local *v,
                          const struct object *old,
                          const struct object *new)
 {
-    struct view_change change = {key,
-                                 old != NULL ? old->type : 0,
-                                 new != NULL ? new->type : 0,
-                                 .bytes = v->page_bytes_put - v->page_bytes_told};
+    struct view_change change = {key, old, new, v->page_bytes_put - v->page_bytes_told};
     change.bytes += new != NULL ? new->value.size : old->value.size + old->item_bytes;
     v->page_bytes_told = v->page_bytes_put;
-    if (v->space.database == 0 && v->space.group != 0) {
+    if (v->space.database == 0 && v->space.group != 0 && v->indexer->changed != NULL) {
         v->indexer->changed(v->indexer, &change);
     }
 }
@@ -162,7 +160,10 @@ static void put_row(struct view_local *v,
         history_add_put(v, key, old, new);
     }
     bands_change(v, key, old, new);
-    if (v->indexer->is_on) {
+    if (new->type == OBJECT_TYPE_TIMESERIES && v->outbox != NULL) {
+        ts_outbox_note(v->outbox, v->space.database, key, old, new);
+        tell_indexer(v, key, old, new);
+    } else if (v->indexer->is_on) {
         tell_indexer(v, key, old, new);
     }
     local_change_extent(v, key, old != NULL ? &old->extent : &no_extent, &new->extent);

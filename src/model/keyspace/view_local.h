@@ -23,17 +23,18 @@
 
 struct history;
 
-/* A type is 0 where there is no object. */
+struct ts_outbox;
+
 struct view_change {
     struct bytes key;
-    enum object_type old_type;
-    enum object_type new_type;
+    const struct object *old; /* Either of the two may be NULL. */
+    const struct object *new;
     uint64_t bytes; /* of the row and the pages that were written */
 };
 
 /* Unlike an observer, it hears of every change of an object's row in database 0 (model/index). */
 struct view_indexer {
-    bool is_on;
+    bool is_on; /* Without this it hears only of time series, whose labels may turn it on. */
     void (*changed)(struct view_indexer *indexer, const struct view_change *change);
 };
 
@@ -83,6 +84,7 @@ struct view_local {
     struct history *history;       /* If not NULL, it gets a record of each change (HISTORY-1). */
     uint64_t history_value_bytes;
     struct view_indexer *indexer; /* never NULL */
+    struct ts_outbox *outbox;     /* may be NULL */
     uint64_t page_bytes_told;     /* So much of page_bytes_put it has heard of. */
     /* This optional callback runs right before a page is written or deleted. */
     void (*page_changes)(void *owner, const struct page_name *name, struct bytes row_key);

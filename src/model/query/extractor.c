@@ -5,7 +5,9 @@
 
 #include "base/decimal_double.h"
 #include "base/mem.h"
+#include "model/keyspace/timeseries/series.h"
 #include "model/query/document.h"
+#include "model/query/labels.h"
 
 /* SORTBY compares so much of a text. */
 #define SORTED_BYTES 256u
@@ -280,6 +282,33 @@ static void begin(struct extractor *x, enum extract_state state, const struct ob
     extract_append_head(&x->extract, state, object_due_ms(object));
 }
 
+static void add_label(struct extractor *x, struct labels_tag tag)
+{
+    extract_append_value(&x->extract, (struct value){0, VALUE_TAG, bytes_of_text(tag.text)});
+}
+
+/* It has no time of expiry, or each EXPIRE would change the index. Each hit is read anyway. */
+static void extract_labels(struct extractor *x,
+                           struct view *view,
+                           struct bytes key,
+                           const struct object *object)
+{
+    struct tree tree;
+    struct timeseries series;
+    begin(x, EXTRACT_DOCUMENT, &(struct object){0});
+    tree_open(&tree, view, key, object);
+    ts_open(&series, &tree);
+    for (struct decoder d = decoder_of(ts_labels(&series)); d.rest.size > 0 && !d.has_failed;) {
+        struct bytes name = decode_sized(&d);
+        add_label(x, labels_tag_of(name, decode_sized(&d)));
+    }
+    if (series.rule_count > 0) {
+        add_label(x, labels_tag_of_sources(slot_of_key(key)));
+    }
+    ts_close(&series);
+    tree_close(&tree);
+}
+
 void extractor_run(struct extractor *x,
                    struct view *view,
                    struct bytes key,
@@ -289,6 +318,10 @@ void extractor_run(struct extractor *x,
     struct search_document d;
     begin(x, object->type == s->type ? EXTRACT_DOCUMENT : EXTRACT_OTHER, object);
     if (object->type != s->type) {
+        return;
+    }
+    if (s->type == OBJECT_TYPE_TIMESERIES) {
+        extract_labels(x, view, key, object);
         return;
     }
     if (s->type == OBJECT_TYPE_JSON && x->paths == NULL) {

@@ -7,6 +7,7 @@ query_lib = static_library(
         'document.c',
         'extract.c',
         'extractor.c',
+        'labels.c',
         'query_leaves.c',
         'query_match.c',
         'query_parse.c',

@@ -3,6 +3,7 @@
 #include "base/codec.h"
 #include "base/mem.h"
 #include "model/json/path.h"
+#include "model/query/labels.h"
 #include "model/query/text.h"
 
 #define DEFINITION_FORMAT 1u
@@ -202,7 +203,7 @@ static void read_schema(struct search_args *a, struct schema *s)
 {
     static const struct bytes all_keys = {(const uint8_t *)"", 0};
     s->name = search_take(a, "FT.CREATE");
-    s->type = OBJECT_TYPE_HASH;
+    s->type = s->id == LABELS_INDEX_ID ? OBJECT_TYPE_TIMESERIES : OBJECT_TYPE_HASH;
     s->prefixes = &all_keys;
     s->prefix_count = 1;
     s->language = "english";

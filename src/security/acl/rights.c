@@ -4,10 +4,10 @@
 #include "base/limits.h"
 
 static const char *const categories_known[] = {
-    "keyspace", "read",   "write",       "set",       "sortedset",  "list",        "hash",
-    "string",   "bitmap", "hyperloglog", "geo",       "stream",     "pubsub",      "admin",
-    "fast",     "slow",   "blocking",    "dangerous", "connection", "transaction", "scripting",
-    "json",     "bloom",  "search",      NULL,
+    "keyspace", "read",   "write",       "set",        "sortedset",  "list",        "hash",
+    "string",   "bitmap", "hyperloglog", "geo",        "stream",     "pubsub",      "admin",
+    "fast",     "slow",   "blocking",    "dangerous",  "connection", "transaction", "scripting",
+    "json",     "bloom",  "search",      "timeseries", NULL,
 };
 
 static struct bytes behind_first(struct bytes word)

@@ -45,6 +45,7 @@ enum category {
     CATEGORY_JSON = 1u << 21,
     CATEGORY_BLOOM = 1u << 22,
     CATEGORY_SEARCH = 1u << 23,
+    CATEGORY_TIMESERIES = 1u << 24,
 };
 
 /* All lists are borrowed from the rights. */

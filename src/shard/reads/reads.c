@@ -433,7 +433,7 @@ static bool run_rider(struct shard *s,
         return false;
     }
     if (run_on_view(s, &c, with->read.ran_ms, with, reply) == COMMAND_NOT_CACHED ||
-        s->reads->gaps.count > 0) {
+        s->reads->gaps.count > 0 || command_asks_for_gateway(c.command, buf_bytes(reply))) {
         buf_clear(reply, 0);
         return false;
     }

@@ -6,6 +6,7 @@
 #include "base/protocol/resp_writer.h"
 #include "command/keys/scan.h"
 #include "model/index/indexes.h"
+#include "model/query/labels.h"
 #include "shard/loading/loading.h"
 #include "shard/reads/parts.h"
 
@@ -150,6 +151,9 @@ enum read_step shard_search(struct shard *s,
     if (!search_order_read(s->args.list[1], &order) || s->options.indexes == NULL) {
         resp_write_error(r->reply, "ERR the order of a search makes no sense");
         return READ_IS_ANSWERED;
+    }
+    if (order.id == LABELS_INDEX_ID) {
+        indexes_want_labels(s->options.indexes);
     }
     struct search_answer answer = indexes_describe(s->options.indexes, order.id, &group.home);
     bool lacks_space = must_wait_for_space(s, order.id);

@@ -350,7 +350,7 @@ static void drop_writes(struct run *r)
 static bool can_log(const struct run *r, const struct command_call *call)
 {
     if (command_needs_gateway(call->command, call->args, call->arg_count) ||
-        command_is_of_databases(call->command)) {
+        command_is_of_databases(call->command) || call->command->follows_links) {
         return false;
     }
     return (call->command->flags & COMMAND_WRITE) == 0 ||

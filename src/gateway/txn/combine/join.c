@@ -63,7 +63,7 @@ static bool examine_txn(const struct txn *t, struct round_candidate *c)
 
 static bool examine_command(const struct router_request *request, struct round_candidate *c)
 {
-    if (c->group == 0 || !command_is_of_body(request->command)) {
+    if (c->group == 0 || !command_is_of_body(request->command) || request->command->follows_links) {
         return false;
     }
     c->size.commands = 1;

@@ -5,7 +5,8 @@
 
 /* The value of the object is a header with count, free page and seed, an annex, and the root. */
 #define HEADER_BYTES 16u
-/* A stream always has an annex. A sorted set has one if this bit is set in its count. */
+/* A stream or a series always has an annex. A sorted set has one if this bit is set in its count.
+ */
 #define COUNT_HAS_ANNEX (UINT64_C(1) << 63)
 
 /* A range reads this many leaves ahead for each that it has passed, so a short one reads none. */
@@ -23,7 +24,7 @@ static struct bytes decode_annex(struct decoder *d, enum object_type type, uint6
         *inout_count -= COUNT_HAS_ANNEX;
         return decode_sized(d);
     }
-    return type == OBJECT_TYPE_STREAM ? decode_sized(d) : (struct bytes){0};
+    return type_ops(type)->is_log ? decode_sized(d) : (struct bytes){0};
 }
 
 struct bytes tree_annex_of(const struct object *object)

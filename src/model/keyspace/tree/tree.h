@@ -18,7 +18,7 @@
 #define TREE_HEIGHT_MAX 12u
 /* A read has only this many leaves of a range cached. The others just pass through memory. */
 #define TREE_CACHED_LEAVES 256u
-#define TREE_ANNEX_BYTES_MAX 160u
+#define TREE_ANNEX_BYTES_MAX 2400u
 
 /* A path from the root to a leaf has one stop at each height. */
 struct tree_stop {

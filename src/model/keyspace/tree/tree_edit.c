@@ -15,6 +15,7 @@
  */
 #include "base/mem.h"
 #include "model/keyspace/tree/tree_internal.h"
+#include "model/keyspace/type.h"
 
 /* The most fragments are: half a block, the items before a large one, that one, and the rest. */
 #define FRAGMENTS_MAX 4u
@@ -132,7 +133,7 @@ static void split(struct tree *t,
         *next++ = edit->items[i];
     }
     (void)decode_items(block, edit->at + edit->removed, block_count(block), next);
-    bool is_appended = t->type == OBJECT_TYPE_STREAM && edit->at + edit->count > count * 7 / 8;
+    bool is_appended = type_ops(t->type)->is_log && edit->at + edit->count > count * 7 / 8;
     size_t enough = is_appended ? APPENDED_BYTES : BLOCK_BYTES_MAX / 2;
     for (uint32_t first = 0, end = 0; first < count && tree_is_good(t); first = end) {
         size_t size = BLOCK_HEADER_BYTES + block_item_bytes(&items[end++]);

@@ -1,0 +1,21 @@
+/* These functions look at the other ends of a series' rules, so their view must span all groups. */
+#ifndef COMMAND_TIMESERIES_LINKS_H
+#define COMMAND_TIMESERIES_LINKS_H
+
+#include "command/timeseries/handle.h"
+
+/* This is what the source of a series has queued for it. */
+struct ts_inflow {
+    struct ts_parcel parcel;
+    struct buf bytes;
+};
+
+/* Returns NULL if the series has no source, or its rule is void. A failure sticks in the series. */
+const struct ts_parcel *ts_inflow_open(struct ts_inflow *inflow,
+                                       struct command_call *call,
+                                       struct timeseries *s);
+void ts_inflow_close(struct ts_inflow *inflow);
+/* Gives the series what its source has queued, and drops its ends of void rules. */
+void ts_settle_links(struct command_call *call, struct timeseries *s);
+
+#endif

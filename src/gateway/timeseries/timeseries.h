@@ -1,0 +1,23 @@
+/* This service carries out the queries by labels, and moves the buckets of rules. */
+#ifndef GATEWAY_TIMESERIES_TIMESERIES_H
+#define GATEWAY_TIMESERIES_TIMESERIES_H
+
+#include "gateway/search/search.h"
+#include "model/keyspace/timeseries/outbox.h"
+
+/* The owner sets the first three fields. */
+struct gateway_timeseries {
+    struct routines *routines;
+    struct indexes *indexes;
+    struct ts_outbox *outbox;
+    bool has_courier;
+    bool has_watcher;
+    unsigned recalled; /* So many parts of the index have been searched for sources. */
+};
+
+extern const struct service timeseries_service;
+
+/* Call it in each turn of a running node. */
+void timeseries_flush(struct gateway_timeseries *g);
+
+#endif

@@ -1,0 +1,78 @@
+/*
+ * A rule aggregates the samples of a *source* into a *destination*, which is mostly in another
+ * group. So a write changes only the source, where it queues the buckets that it has closed or
+ * corrected. They move later, in three steps that may each be repeated (SERIES-1):
+ *
+ *     peek      reads the front of the source's queues, as *parcels*
+ *     deliver   applies those changes of a parcel whose serials the destination has not had yet
+ *     receive   removes from the queue what a *receipt* says has arrived
+ *
+ * Both ends have the other's name and the rule's id. A rule whose ends disagree is *void*.
+ */
+#ifndef KEYSPACE_TIMESERIES_RULES_H
+#define KEYSPACE_TIMESERIES_RULES_H
+
+#include "model/keyspace/timeseries/series.h"
+
+#define TS_CHANGE_BYTES 25u
+#define TS_RECEIPT_BYTES 16u
+/* A receipt has this in place of a serial if the rule is void. */
+#define TS_RECEIPT_VOID UINT64_MAX
+
+struct ts_parcel {
+    uint64_t id;
+    struct bytes source;
+    struct bytes destination;
+    bool has_open; /* The bucket that is still open has samples. */
+    struct ts_sample open;
+    struct bytes changes; /* each of TS_CHANGE_BYTES */
+};
+
+/* ---- the source ------------------------------------------------------------------------------ */
+
+/* Returns false if a queue is full, so that no sample may be changed. */
+bool ts_has_room(const struct timeseries *s);
+/* These work like ts_put and ts_remove, but on samples that are not hidden, and feed the rules. */
+enum ts_outcome ts_add(struct timeseries *s,
+                       struct ts_sample sample,
+                       enum ts_policy policy,
+                       uint64_t now_ms);
+uint64_t ts_delete(struct timeseries *s, struct ts_span span, uint64_t now_ms);
+
+/* The name is borrowed until the next call on the tree. */
+struct bytes ts_destination_of(struct timeseries *s, const struct ts_rule *rule);
+/* Returns NULL if there is no rule with this id. */
+struct ts_rule *ts_find_rule(const struct timeseries *s, uint64_t id);
+/* Appends a sized parcel with at most so many changes. */
+void ts_peek(struct timeseries *s, const struct ts_rule *rule, uint64_t most, struct buf *out);
+/* A receipt is the id of a rule and a serial. This takes any bytes as a sequence of them. */
+void ts_receive(struct timeseries *s, struct bytes receipts);
+
+/* ---- the destination ------------------------------------------------------------------------- */
+
+/* Takes any bytes, from which the parcel borrows. */
+MUST_CHECK bool ts_parcel_read(struct bytes bytes, struct ts_parcel *out_parcel);
+/* Returns the serial of its last change, or 0. */
+uint64_t ts_parcel_serial(const struct ts_parcel *parcel);
+/* The series must have a source. The name is borrowed until the next call on the tree. */
+struct bytes ts_source_of(struct timeseries *s);
+/* Returns false, and changes nothing, if the rule is void. */
+bool ts_deliver(struct timeseries *s, const struct ts_parcel *parcel);
+/* Adds the open bucket of a delivered parcel, for a reader. */
+void ts_show_open(struct timeseries *s, const struct ts_parcel *parcel);
+
+/* ---- both ends ------------------------------------------------------------------------------- */
+
+/* Returns the source's rule that leads to the destination, or NULL if there is none or it is void.
+ */
+struct ts_rule *ts_rule_between(struct timeseries *source, struct timeseries *destination);
+/* The source must have fewer than LIMIT_SERIES_RULES. */
+void ts_link(struct timeseries *source,
+             struct timeseries *destination,
+             const struct ts_bucketing *bucketing,
+             uint64_t random);
+/* These two each forget one end of a rule. Later rules move forward in their array. */
+void ts_drop_rule(struct timeseries *s, struct ts_rule *rule);
+void ts_drop_source(struct timeseries *s);
+
+#endif
