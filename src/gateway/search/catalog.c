@@ -89,7 +89,7 @@ static void run_watcher(struct routine *routine)
 
 void search_flush(struct gateway_search *g)
 {
-    if (!g->has_watcher && indexes_are_any(g->indexes)) {
+    if (!g->has_watcher && indexes_are_defined(g->indexes)) {
         routine_start_once(g->routines, &g->has_watcher, run_watcher, 0);
     }
 }
@@ -104,7 +104,7 @@ static bool on_told(void *state, const struct peer_question *q)
 static void on_connected(void *state, uint32_t node)
 {
     struct gateway_search *g = state;
-    if (indexes_are_any(g->indexes)) {
+    if (indexes_are_defined(g->indexes)) {
         refresh(g);
         (void)question_send(g->routines, node, QUESTION_INDEXES, UNAWAITED, (struct bytes){0});
     }
@@ -293,30 +293,27 @@ bool search_catalog_replace(struct routine *routine, struct bytes catalog)
 
 /* ---- flushes --------------------------------------------------------------------------------- */
 
-/* A cluster without indexes needs no metadata group for a flush. */
-static bool has_none(void *state,
-                     const struct command *command,
-                     const struct bytes *args,
-                     size_t arg_count,
-                     struct buf *out)
+static bool knows_of_any(const struct gateway_search *g)
 {
-    const struct gateway_search *g = state;
-    (void)command;
-    (void)args;
-    (void)arg_count;
-    (void)out;
-    return !indexes_are_any(g->indexes) && !g->has_refresher;
+    return indexes_are_defined(g->indexes) || g->has_refresher;
 }
 
-/* It has no reply unless it fails. Removals only free, so they pass a full disk. */
+/*
+ * It has no reply unless it fails. Removals only free, so they pass a full disk. A node may not
+ * have heard of a new index yet, so it always asks. But a cluster without indexes must be able to
+ * flush while the metadata group is lost.
+ */
 static void flush(struct routine *routine)
 {
     bool is_done = search_catalog_replace(routine, (struct bytes){0});
     ensure(is_done || routine->out.size > 0 || routine->all->is_stopped);
+    if (!is_done && !routine->all->is_stopped && !knows_of_any(search_of(routine))) {
+        buf_clear(&routine->out, 0);
+    }
 }
 
 const struct service search_service = {
-    .preparations[PREPARE_INDEX_FLUSH] = {flush, has_none, .args_copied = 1},
+    .preparations[PREPARE_INDEX_FLUSH] = {flush, .args_copied = 1},
     .preparations[PREPARE_SEARCH] = {.run = search_run},
     .preparations[PREPARE_INDEX_INFO] = {.run = search_info},
     .preparations[PREPARE_INDEX_LIST] = {.run = list},
