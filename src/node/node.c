@@ -567,7 +567,8 @@ void node_destroy(struct node *node)
         front_deinit(&node->front);
     }
     routines_deinit(&node->routines);
-    ts_outbox_deinit(&node->outbox);
+    ts_outbox_list_deinit(&node->outbox.fresh);
+    ts_outbox_list_deinit(&node->outbox.watched);
     notify_destroy(node->notify);
     notify_destroy(node->znode_feed);
     node_topology_destroy(node);

@@ -94,7 +94,7 @@ static void read_samples(struct judging *j, struct timeseries *s, struct bytes g
     ts_inflow_close(&inflow);
 }
 
-/* Leaves the finding in j->finding. Returns false if the command must end. */
+/* Leaves the finding in j->finding (SERIES-4). Returns false if the command must end. */
 static bool judge(struct judging *j, struct bytes key, struct bytes inflow)
 {
     const struct ts_query *q = &j->query;

@@ -11,8 +11,7 @@
 #define TS_TOO_MANY_SERIES                                                                         \
     TS_ERROR("a query may match at most 100000 series; add a filter of the form label=value")
 
-#define TS_FINDINGS_TOO_LARGE                                                                      \
-    TS_ERROR("the results are too large; use COUNT, AGGREGATION, a shorter range or more filters")
+#define TS_FINDINGS_TOO_LARGE TS_ERROR("the results are too large; ask for fewer series or samples")
 
 /* A finding begins with one of these numbers. It has no bytes at all if the key does not match. */
 enum ts_finding_kind {

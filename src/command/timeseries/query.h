@@ -66,8 +66,8 @@ bool ts_labels_match(const struct ts_query *q, struct bytes labels, struct pages
 /* ---- range.c --------------------------------------------------------------------------------- */
 
 #define TS_TOO_MANY_SAMPLES                                                                        \
-    TS_ERROR("a reply may have at most 1048576 samples; use COUNT, AGGREGATION or a shorter "      \
-             "range")
+    TS_ERROR("a reply may have at most 1048576 samples; add COUNT or AGGREGATION, or ask for "     \
+             "less")
 
 /*
  * Appends a struct ts_sample for each that the query wants. A destination gets the parcel of its

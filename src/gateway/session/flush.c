@@ -39,7 +39,7 @@ static void conclude(struct session_request *r)
     if (r->flush->request.prepared.size > 0) {
         session_doubt_reply(r,
                             "the command was executed and the keys were flushed, but indexes may "
-                            "be left; see FT._LIST");
+                            "be left, which FT._LIST shows");
     }
     session_flush_destroy(r->flush);
     r->flush = NULL;

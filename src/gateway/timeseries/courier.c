@@ -11,11 +11,11 @@
 /* Sources that close their buckets together are moved together. */
 #define GATHER_MS 2u
 #define WATCH_MS 1000u
-#define TRIP_SOURCES_MAX 4096u
+#define PASS_SOURCES_MAX 4096u
 #define COMMAND_KEYS_MAX 256u
 #define PARCEL_CHANGES_MAX 4096u
 
-/* The subject of each errand is its source. */
+/* The subject of each request is its source. */
 struct moving {
     struct ts_outbox *outbox;
     uint8_t database;
@@ -30,10 +30,11 @@ static struct gateway_timeseries *service_of(const struct routine *routine)
     return routine_state(routine, &timeseries_service);
 }
 
-/* ---- one trip -------------------------------------------------------------------------------- */
+/* ---- one pass -----------------------------------------------------------------------------------
+ */
 
 static bool take_parcels(struct routine *routine,
-                         const struct errand *e,
+                         const struct key_request *e,
                          struct bytes parcels,
                          void *ctx)
 {
@@ -43,25 +44,25 @@ static bool take_parcels(struct routine *routine,
     for (struct decoder d = decoder_of(parcels); d.rest.size > 0 && !d.has_failed;) {
         struct bytes bytes = decode_sized(&d);
         if (ts_parcel_read(bytes, &parcel)) {
-            errands_add(&m->deliveries, parcel.destination, bytes, blob_bytes(e->key));
+            key_requests_add(&m->deliveries, parcel.destination, bytes, blob_bytes(e->key));
         }
     }
     return true;
 }
 
 static bool take_receipt(struct routine *routine,
-                         const struct errand *e,
+                         const struct key_request *e,
                          struct bytes receipt,
                          void *ctx)
 {
     struct moving *m = ctx;
     (void)routine;
-    errands_add(&m->receipts, blob_bytes(e->subject), receipt, blob_bytes(e->subject));
+    key_requests_add(&m->receipts, blob_bytes(e->subject), receipt, blob_bytes(e->subject));
     return true;
 }
 
 static bool take_nothing(struct routine *routine,
-                         const struct errand *e,
+                         const struct key_request *e,
                          struct bytes answer,
                          void *ctx)
 {
@@ -72,23 +73,26 @@ static bool take_nothing(struct routine *routine,
     return true;
 }
 
-/* Runs the errands and clears them. The sources of those that fail are watched. */
-static void step(struct routine *routine, struct moving *m, struct trip trip, struct buf *errands)
+/* Runs the requests and clears them. The sources of those that fail are watched. */
+static void step(struct routine *routine,
+                 struct moving *m,
+                 struct scatter scatter,
+                 struct buf *requests)
 {
-    trip.database = m->database;
-    trip.keys_max = COMMAND_KEYS_MAX;
-    trip.ctx = m;
-    trip.goes_on = true;
-    bool is_good = errands_run(routine, &trip, errands);
-    errands_each(e, errands) {
+    scatter.database = m->database;
+    scatter.keys_max = COMMAND_KEYS_MAX;
+    scatter.ctx = m;
+    scatter.goes_on = true;
+    bool is_good = scatter_run(routine, &scatter, requests);
+    key_requests_each(e, requests) {
         if (!is_good || !e->is_done) {
             reached("series: a bucket has to wait");
-            omap_put(&m->outbox->watched,
+            omap_put(&m->outbox->watched.sources,
                      key_name(&m->name, m->database, blob_bytes(e->subject)),
                      NULL);
         }
     }
-    errands_clear(errands);
+    key_requests_clear(requests);
 }
 
 static bool leads(const struct routines *all, struct bytes key)
@@ -104,7 +108,7 @@ static void move_some(struct routine *routine, struct omap *sources, bool only_a
     struct omap_item item;
     struct moving m = {.outbox = service_of(routine)->outbox};
     m.peeks = m.deliveries = m.receipts = m.name = buf_empty(BUF_UNBOUNDED);
-    for (unsigned i = 0; i < TRIP_SOURCES_MAX && omap_seek(sources, (struct bytes){0}, &item) &&
+    for (unsigned i = 0; i < PASS_SOURCES_MAX && omap_seek(sources, (struct bytes){0}, &item) &&
                          (i == 0 || item.key.data[0] == m.database);
          i++) {
         m.database = item.key.data[0];
@@ -112,33 +116,62 @@ static void move_some(struct routine *routine, struct omap *sources, bool only_a
         struct bytes key = bytes_from(name, 1);
         omap_remove(sources, name);
         if (only_as_leader && !leads(routine->all, key)) {
-            omap_put(&m.outbox->watched, name, NULL);
+            omap_put(&m.outbox->watched.sources, name, NULL);
         } else {
-            errands_add(&m.peeks, key, (struct bytes){0}, key);
+            key_requests_add(&m.peeks, key, (struct bytes){0}, key);
         }
     }
     put_u64_le(most, PARCEL_CHANGES_MAX);
     step(routine,
          &m,
-         (struct trip){COMMAND_ID_TS_PEEK,
-                       .head = bytes_of(most, sizeof most),
-                       .take = take_parcels},
+         (struct scatter){COMMAND_ID_TS_PEEK,
+                          .head = bytes_of(most, sizeof most),
+                          .take = take_parcels},
          &m.peeks);
-    step(routine, &m, (struct trip){COMMAND_ID_TS_DELIVER, .take = take_receipt}, &m.deliveries);
-    step(routine, &m, (struct trip){COMMAND_ID_TS_RECEIVE, .take = take_nothing}, &m.receipts);
+    step(routine, &m, (struct scatter){COMMAND_ID_TS_DELIVER, .take = take_receipt}, &m.deliveries);
+    step(routine, &m, (struct scatter){COMMAND_ID_TS_RECEIVE, .take = take_nothing}, &m.receipts);
     buf_deinit(&m.name);
 }
 
-/* Sources that are noted meanwhile wait for the next routine, so that none is passed for ever. */
-static void move_all(struct routine *routine, struct omap *set, bool only_as_leader)
+/* Each node that has the parcel of a removed source delivers it, because those are rare. */
+static void deliver_rescued(struct routine *routine, const struct omap *parcels, uint8_t database)
 {
-    struct omap sources = *set;
-    *set = (struct omap){0};
-    while (sources.count > 0 && !routine->all->is_stopped &&
-           view_spend(&routine->view, WORK_SEEK * MIN(sources.count, TRIP_SOURCES_MAX))) {
-        move_some(routine, &sources, only_as_leader);
+    struct scatter scatter = {COMMAND_ID_TS_DELIVER,
+                              database,
+                              .keys_max = COMMAND_KEYS_MAX,
+                              .take = take_nothing,
+                              .goes_on = true};
+    struct buf requests = buf_empty(BUF_UNBOUNDED);
+    struct ts_parcel parcel;
+    omap_each(item, parcels) {
+        struct bytes bytes = bytes_from(item.key, 1);
+        if (item.key.data[0] == database && ts_parcel_read(bytes, &parcel)) {
+            key_requests_add(&requests, parcel.destination, bytes, item.key);
+        }
     }
-    omap_deinit(&sources);
+    bool is_good = scatter_run(routine, &scatter, &requests);
+    key_requests_each(e, &requests) {
+        if (!is_good || !e->is_done) {
+            omap_put(&service_of(routine)->outbox->watched.parcels, blob_bytes(e->subject), NULL);
+        }
+    }
+    key_requests_clear(&requests);
+}
+
+/* What is noted meanwhile waits for the next routine, so that no source is passed for ever. */
+static void move_all(struct routine *routine, struct ts_outbox_list *list, bool only_as_leader)
+{
+    struct ts_outbox_list taken = *list;
+    struct omap *sources = &taken.sources;
+    *list = (struct ts_outbox_list){0};
+    for (uint8_t database = 0; database < LIMIT_DATABASES && taken.parcels.count > 0; database++) {
+        deliver_rescued(routine, &taken.parcels, database);
+    }
+    while (sources->count > 0 && !routine->all->is_stopped &&
+           view_spend(&routine->view, WORK_SEEK * MIN(sources->count, PASS_SOURCES_MAX))) {
+        move_some(routine, sources, only_as_leader);
+    }
+    ts_outbox_list_deinit(&taken);
 }
 
 /* ---- routines -------------------------------------------------------------------------------- */
@@ -158,7 +191,7 @@ static void recall(struct routine *routine, struct gateway_timeseries *g)
     labels_append_choice(&text, labels_tag_of_sources(g->recalled), true);
     if (search_labels(routine, buf_bytes(&text), &sources, &total)) {
         omap_each(item, &sources) {
-            omap_put(&g->outbox->watched, key_name(&text, 0, item.key), NULL);
+            omap_put(&g->outbox->watched.sources, key_name(&text, 0, item.key), NULL);
         }
         g->recalled++;
     }
@@ -182,10 +215,10 @@ static void run_watcher(struct routine *routine)
 
 void timeseries_flush(struct gateway_timeseries *g)
 {
-    if (g->outbox->fresh.count > 0) {
+    if (!ts_outbox_list_is_empty(&g->outbox->fresh)) {
         routine_start_once(g->routines, &g->has_courier, run_courier, GATHER_MS);
     }
-    if (!g->has_watcher && (g->outbox->watched.count > 0 || must_recall(g))) {
+    if (!g->has_watcher && (!ts_outbox_list_is_empty(&g->outbox->watched) || must_recall(g))) {
         routine_start_once(g->routines, &g->has_watcher, run_watcher, WATCH_MS);
     }
 }

@@ -4,39 +4,44 @@
 
 #include "gateway/timeseries/timeseries.h"
 
-/* An errand asks the group of a key about it. A buffer of them owns their blobs. */
-struct errand {
+/* A request asks the group of a key about it. A buffer of them owns their blobs. */
+struct key_request {
     struct blob *key;
     struct blob *argument;
     struct blob *subject; /* is only for the caller */
     bool is_done;
 };
 
-/* All errands of a trip use one command, whose arguments are `head`, and keys with arguments. */
-struct trip {
+/* The commands of a scatter have `head`, and then the key and the argument of each request. */
+struct scatter {
     enum command_id id;
     uint8_t database;
     struct bytes head; /* is left out if it is empty */
     size_t keys_max;   /* of one command */
-    /* Gets the answer to each errand. False ends the trip, and needs an error reply. */
-    bool (*take)(struct routine *routine, const struct errand *e, struct bytes answer, void *ctx);
+    /* Gets the answer to each request. False ends the scatter, and needs an error reply. */
+    bool (*take)(struct routine *routine,
+                 const struct key_request *e,
+                 struct bytes answer,
+                 void *ctx);
     void *ctx;
-    bool goes_on; /* A group that fails or has no leader only leaves its errands undone. */
+    bool goes_on; /* A group that fails or has no leader only leaves its requests undone. */
 };
 
-/* errands.c */
-void errands_add(struct buf *errands,
-                 struct bytes key,
-                 struct bytes argument,
-                 struct bytes subject);
+/* scatter.c */
+void key_requests_add(struct buf *requests,
+                      struct bytes key,
+                      struct bytes argument,
+                      struct bytes subject);
 /* Leaves the buffer empty, and without memory. */
-void errands_clear(struct buf *errands);
+void key_requests_clear(struct buf *requests);
 /* Asks all groups at once, and again after a split. */
-MUST_CHECK bool errands_run(struct routine *routine, const struct trip *trip, struct buf *errands);
+MUST_CHECK bool scatter_run(struct routine *routine,
+                            const struct scatter *scatter,
+                            struct buf *requests);
 
-#define errands_each(e, errands)                                                                   \
-    for (struct errand *e = (void *)(errands)->data;                                               \
-         (e) != NULL && (uint8_t *)(e) < (errands)->data + (errands)->size;                        \
+#define key_requests_each(e, requests)                                                             \
+    for (struct key_request *e = (void *)(requests)->data;                                         \
+         (e) != NULL && (uint8_t *)(e) < (requests)->data + (requests)->size;                      \
          (e)++)
 
 /* query.c */

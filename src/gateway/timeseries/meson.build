@@ -1,6 +1,6 @@
 timeseries_lib = static_library(
     'room_timeseries',
-    files('courier.c', 'errands.c', 'query.c'),
+    files('courier.c', 'query.c', 'scatter.c'),
     include_directories: root_inc,
     dependencies: search_dep,
 )

@@ -17,8 +17,8 @@
 struct querying {
     struct ts_query query;
     struct ts_findings findings;
-    struct buf reads; /* errands for TSREAD */
-    struct buf peeks; /* errands for TSPEEK, whose subjects are the destinations */
+    struct buf reads; /* requests for TSREAD */
+    struct buf peeks; /* requests for TSPEEK, whose subjects are the destinations */
     struct buf scratch;
 };
 
@@ -88,7 +88,7 @@ static bool scan_candidates(struct routine *routine, struct omap *out)
 /* ---- findings -------------------------------------------------------------------------------- */
 
 static bool take_finding(struct routine *routine,
-                         const struct errand *e,
+                         const struct key_request *e,
                          struct bytes finding,
                          void *ctx)
 {
@@ -97,7 +97,7 @@ static bool take_finding(struct routine *routine,
     if (finding.size > 0 && decode_u8(&d) == TS_FINDING_NEEDS_SOURCE) {
         reached("series: a query by labels meets a destination");
         struct bytes id = decode_bytes(&d, sizeof(uint64_t));
-        errands_add(&q->peeks, d.rest, id, blob_bytes(e->key));
+        key_requests_add(&q->peeks, d.rest, id, blob_bytes(e->key));
         return true;
     }
     const char *error = ts_findings_add(&q->findings, blob_bytes(e->key), finding);
@@ -105,7 +105,7 @@ static bool take_finding(struct routine *routine,
 }
 
 static bool take_parcel(struct routine *routine,
-                        const struct errand *e,
+                        const struct key_request *e,
                         struct bytes parcels,
                         void *ctx)
 {
@@ -114,7 +114,7 @@ static bool take_parcel(struct routine *routine,
     buf_clear(&q->scratch, SIZE_MAX);
     buf_append_bytes(&q->scratch, blob_bytes(e->argument));
     buf_append_bytes(&q->scratch, parcels);
-    errands_add(&q->reads, blob_bytes(e->subject), buf_bytes(&q->scratch), (struct bytes){0});
+    key_requests_add(&q->reads, blob_bytes(e->subject), buf_bytes(&q->scratch), (struct bytes){0});
     return true;
 }
 
@@ -126,19 +126,19 @@ static bool read_all(struct routine *routine, struct querying *q)
     put_u64_le(all, UINT64_MAX);
     search_args_append(&args, routine->args, routine->arg_count);
     size_t keys_max = (q->query.form & TS_FORM_RANGE) != 0 ? RANGE_KEYS_MAX : KEYS_MAX;
-    struct trip read =
+    struct scatter read =
         {COMMAND_ID_TS_READ, routine->database, buf_bytes(&args), keys_max, take_finding, q, false};
-    struct trip peek = read;
+    struct scatter peek = read;
     peek.id = COMMAND_ID_TS_PEEK;
     peek.head = bytes_of(all, sizeof all);
     peek.take = take_parcel;
     bool is_good = true;
     for (unsigned round = 0; is_good && q->reads.size > 0; round++) {
         is_good =
-            (round < 2 || routine_has_time(routine)) && errands_run(routine, &read, &q->reads);
-        errands_clear(&q->reads);
-        is_good = is_good && errands_run(routine, &peek, &q->peeks);
-        errands_clear(&q->peeks);
+            (round < 2 || routine_has_time(routine)) && scatter_run(routine, &read, &q->reads);
+        key_requests_clear(&q->reads);
+        is_good = is_good && scatter_run(routine, &peek, &q->peeks);
+        key_requests_clear(&q->peeks);
     }
     buf_deinit(&args);
     return is_good;
@@ -154,14 +154,14 @@ static void answer(struct routine *routine, struct querying *q, const struct oma
     q->reads = q->peeks = q->scratch = buf_empty(BUF_UNBOUNDED);
     omap_each(item, keys) {
         if (view_spend(&routine->view, WORK_SEEK)) {
-            errands_add(&q->reads, item.key, (struct bytes){0}, (struct bytes){0});
+            key_requests_add(&q->reads, item.key, (struct bytes){0}, (struct bytes){0});
         }
     }
     const char *error = read_all(routine, q) ? ts_findings_write(&q->findings, &reply) : NULL;
     if (error != NULL) {
         (void)routine_fail(routine, error);
     }
-    errands_clear(&q->reads);
+    key_requests_clear(&q->reads);
     omap_deinit(&q->findings.matches);
     buf_deinit(&q->scratch);
 }

@@ -125,8 +125,7 @@ struct plan_command {
 
 struct txn_plan {
     enum txn_way way;
-    /* A watched key was absent and has no agreed version, so validation cannot check it
-     * (TXN-22). */
+    /* A watched key was absent, so it has no version that validation could check (TXN-22). */
     bool watches_absent;
     bool is_reading; /* no command writes or needs a log entry */
     bool has_whole;  /* some command works on whole databases */

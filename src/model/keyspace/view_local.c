@@ -160,10 +160,11 @@ static void put_row(struct view_local *v,
         history_add_put(v, key, old, new);
     }
     bands_change(v, key, old, new);
-    if (new->type == OBJECT_TYPE_TIMESERIES && v->outbox != NULL) {
-        ts_outbox_note(v->outbox, v->space.database, key, old, new);
-        tell_indexer(v, key, old, new);
-    } else if (v->indexer->is_on) {
+    bool is_series = new->type == OBJECT_TYPE_TIMESERIES;
+    if (is_series || (old != NULL && old->type == OBJECT_TYPE_TIMESERIES)) {
+        ts_outbox_note(v, key, old, new);
+    }
+    if (is_series || v->indexer->is_on) {
         tell_indexer(v, key, old, new);
     }
     local_change_extent(v, key, old != NULL ? &old->extent : &no_extent, &new->extent);
@@ -202,6 +203,9 @@ static void remove_row(struct view_local *v,
         history_add_removal(v, key, old, cause);
     }
     bands_change(v, key, old, NULL);
+    if (old->type == OBJECT_TYPE_TIMESERIES) {
+        ts_outbox_note(v, key, old, NULL);
+    }
     if (v->indexer->is_on) {
         tell_indexer(v, key, old, NULL);
     }

@@ -36,7 +36,7 @@ static double variance(const struct ts_aggregate *a, bool is_of_sample)
     return of_all < 0 ? 0 : is_of_sample ? of_all * n / (n - 1) : of_all;
 }
 
-/* A square root is correctly rounded on every processor, so replicas agree on it. */
+/* A square root is correctly rounded on every processor, so replicas agree (SERIES-3). */
 double ts_aggregate_value(const struct ts_aggregate *a, enum ts_aggregator kind)
 {
     switch (kind) {
