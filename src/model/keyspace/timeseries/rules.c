@@ -146,6 +146,11 @@ uint64_t ts_delete(struct timeseries *s, struct ts_span span, uint64_t now_ms)
     if (removed > 0) {
         begin_changes(s, now_ms);
     }
+    /* A hidden sample must not be the newest, on which TS.INCRBY and the retention build. */
+    if (removed > 0 && s->count > 0 && s->newest.time < s->floor && ts_is_good(s)) {
+        (void)ts_remove(s, (struct ts_span){0, s->floor - 1});
+        s->floor = 0;
+    }
     for (uint32_t i = 0; i < s->rule_count && removed > 0 && ts_is_good(s); i++) {
         follow_deletion(s, &s->rules[i], span);
     }
