@@ -4,6 +4,10 @@
 
 #include "command/types/number.h"
 
+/* Each value that a filter asks for may take two clauses in the search of the index. */
+#define WANTED_VALUES_MAX 4000u
+_Static_assert(2 * WANTED_VALUES_MAX < LIMIT_QUERY_CLAUSES, "the search has room for all");
+
 enum option {
     OPTION_LATEST,
     OPTION_WITHLABELS,
@@ -172,7 +176,7 @@ static const char *read_option(struct parser *p)
 static const char *check_filters(const struct ts_query *q)
 {
     struct ts_filter filter;
-    bool has_matcher = false;
+    size_t wanted = 0;
     if (q->has_all_labels && q->selected.count > 0) {
         return TS_ERROR("cannot accept WITHLABELS and SELECT_LABELS together");
     }
@@ -180,9 +184,14 @@ static const char *check_filters(const struct ts_query *q)
         if (!ts_filter_parse(q->filters.list[i], &filter)) {
             return TS_ERROR("failed parsing labels");
         }
-        has_matcher |= !filter.is_negated && filter.values.size > 0;
+        for (struct bytes value; !filter.is_negated && ts_filter_next(&filter.values, &value);) {
+            wanted++;
+        }
     }
-    return has_matcher ? NULL : TS_ERROR("please provide at least one matcher");
+    if (wanted > WANTED_VALUES_MAX) {
+        return TS_ERROR("the filters of a query may ask for at most 4000 values");
+    }
+    return wanted > 0 ? NULL : TS_ERROR("please provide at least one matcher");
 }
 
 static bool fits(struct ts_words args)
