@@ -142,7 +142,7 @@ static bool is_relabeled(const struct view_change *change)
 {
     struct ts_facts old = ts_facts_of(change->old);
     struct ts_facts new = ts_facts_of(change->new);
-    return old.labels_hash != new.labels_hash || old.has_rules != new.has_rules;
+    return old.is_unknown || old.labels_hash != new.labels_hash || old.has_rules != new.has_rules;
 }
 
 static void on_changed(struct view_indexer *indexer, const struct view_change *change)

@@ -65,7 +65,8 @@ void ts_outbox_note(struct view_local *v,
 {
     struct ts_outbox *o = v->outbox;
     bool has_queue = ts_facts_of(new).has_queue;
-    if (o == NULL || (!has_queue && !ts_facts_of(old).has_queue)) {
+    struct ts_facts before = ts_facts_of(old);
+    if (o == NULL || (!has_queue && !before.has_queue && !before.is_unknown)) {
         return;
     }
     struct buf room = buf_empty(BUF_UNBOUNDED);

@@ -29,6 +29,12 @@ struct ts_facts ts_facts_of(const struct object *object)
     if (object == NULL || object->type != OBJECT_TYPE_TIMESERIES) {
         return (struct ts_facts){0};
     }
+    if (object->value.data == NULL) {
+        return (struct ts_facts){.is_unknown = true, .has_queue = true};
+    }
+    if (object->value.data == NULL) {
+        return (struct ts_facts){.is_unknown = true};
+    }
     struct decoder d = decoder_of(tree_annex_of(object));
     uint8_t flags = decode_u8(&d);
     return (struct ts_facts){.labels_hash = decode_u64(&d),

@@ -87,6 +87,7 @@ struct ts_facts {
     bool has_rules;
     bool has_queue;
     bool needs_chore;
+    bool is_unknown; /* A standby keeps no bytes of a row that a delta replaces. */
 };
 
 struct ts_facts ts_facts_of(const struct object *object);
