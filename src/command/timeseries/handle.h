@@ -65,6 +65,9 @@ enum command_result ts_batch_finish(struct ts_batch *b, const char *error);
 /* These parse arguments. Times go from 0 to TS_TIME_MAX, and values are finite. */
 bool ts_read_time(struct bytes text, uint64_t *out_time);
 bool ts_read_value(struct bytes text, double *out_value);
+bool ts_is_chunk_size(uint64_t size);
+/* Returns false unless LABELS takes this pair. */
+bool ts_is_label(struct bytes name, struct bytes value);
 /* Returns the place of the word among the names, or `count`. */
 size_t ts_find_word(struct bytes word, const char *const *names, size_t count);
 /* These return NULL, or the error. The second takes the arguments behind AGGREGATION. */

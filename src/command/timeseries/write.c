@@ -152,6 +152,14 @@ static bool ends_labels(struct bytes word)
            ts_find_word(word, option_names, OPTION_COUNT) < OPTION_COUNT;
 }
 
+bool ts_is_label(struct bytes name, struct bytes value)
+{
+    return name.size > 0 && !ends_labels(name) && value.size > 0 &&
+           memchr(value.data, '(', value.size) == NULL &&
+           memchr(value.data, ')', value.size) == NULL &&
+           memchr(value.data, ',', value.size) == NULL;
+}
+
 static const char *read_labels(struct options *o)
 {
     size_t bytes = 0;
@@ -164,13 +172,16 @@ static const char *read_labels(struct options *o)
             _Static_assert(LIMIT_SERIES_LABELS_BYTES == 65536, "the text has that number");
             return TS_ERROR("the labels of a series may have at most 65536 bytes");
         }
-        if (name.size == 0 || value.size == 0 || memchr(value.data, '(', value.size) != NULL ||
-            memchr(value.data, ')', value.size) != NULL ||
-            memchr(value.data, ',', value.size) != NULL) {
+        if (!ts_is_label(name, value)) {
             return TS_ERROR("Couldn't parse LABELS");
         }
     }
     return NULL;
+}
+
+bool ts_is_chunk_size(uint64_t size)
+{
+    return size >= CHUNK_SIZE_MIN && size <= CHUNK_SIZE_MAX && size % 8 == 0;
 }
 
 static const char *read_chunk_size(struct options *o)
@@ -180,7 +191,7 @@ static const char *read_chunk_size(struct options *o)
         return TS_ERROR("Couldn't parse CHUNK_SIZE");
     }
     o->settings.chunk_size = (uint32_t)size;
-    return size >= CHUNK_SIZE_MIN && size <= CHUNK_SIZE_MAX && size % 8 == 0
+    return ts_is_chunk_size(size)
                ? NULL
                : TS_ERROR("CHUNK_SIZE value must be a multiple of 8 in the range [48 .. 1048576]");
 }
