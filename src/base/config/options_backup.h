@@ -108,6 +108,7 @@ struct options_export {
     const char *file;
     const char *key_file;
     bool has_new_listpacks;
+    bool skips;
 };
 
 MUST_CHECK enum status options_parse_backup(struct command_line *line, struct options_backup *o);

@@ -309,6 +309,8 @@ const struct option options_export_table[] = {
              "fields then stay for good. Default: redis."},
     {"--new-listpacks", NULL, OPTION_FLAG, offsetof(struct options_export, has_new_listpacks),
      .help = "write streams for Redis 8.8, Valkey 9.1 and later. The export says if that matters."},
+    {"--skip", NULL, OPTION_FLAG, offsetof(struct options_export, skips),
+     .help = "leave out time series, which a dump cannot carry. They are listed either way."},
     {"--key-file", "FILE", OPTION_TEXT, offsetof(struct options_export, key_file),
      .help = decrypt_help},
     {.name = NULL},

@@ -45,6 +45,7 @@ struct backup_chain {
         struct file *lender; /* of the last record */
         uint64_t pages_due;  /* The lender has them next. */
         uint64_t expiring_hashes;
+        uint64_t series;
         uint64_t counted_bytes;
         uint64_t largest_bytes;
         struct backup_counts counts;
@@ -609,6 +610,7 @@ static enum status end_pass(struct backup_chain *c, struct error *error)
     c->summary.largest_bytes = c->pass.largest_bytes;
     c->summary.catalog_rival = find_rival(c);
     c->summary.expiring_hashes = c->pass.expiring_hashes;
+    c->summary.series = c->pass.series;
     return STATUS_NOT_FOUND;
 }
 
@@ -668,6 +670,7 @@ enum status backup_chain_next(struct backup_chain *c,
         *out_record = p->lender->record;
         p->pages_due = backup_pages_after(out_record);
         p->expiring_hashes += out_record->object.fields.count > 0;
+        p->series += out_record->object.type == OBJECT_TYPE_TIMESERIES;
     }
     p->counted_bytes += counted_bytes_of(&p->lender->record, out_record);
     if (backup_has_key(out_record->kind) || backup_is_page(out_record->kind)) {

@@ -43,6 +43,7 @@ struct backup_summary {
     uint64_t counted_bytes;      /* as maxmemory will count the keys */
     uint64_t largest_bytes;      /* of the record of a key or of a page */
     uint64_t expiring_hashes;    /* those that have fields with an expiry */
+    uint64_t series;
     const char
         *catalog_rival; /* This file has other users or libraries, which may be newer; or NULL. */
 };

@@ -1,5 +1,8 @@
 #include "program/migrate/export.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "base/crc.h"
 #include "base/list.h"
 #include "command/rdb/collection.h"
@@ -10,6 +13,7 @@
 #include "model/keyspace/string/string.h"
 #include "program/migrate/export_pages.h"
 #include "program/migrate/opcodes.h"
+#include "program/migrate/target.h"
 
 #define FLUSH_BYTES (256u * KIB)
 /* In a dump, no sound tree is even half as many times larger than its records. */
@@ -195,14 +199,23 @@ static void keep_record(struct exporter *e, struct backup_record *r)
     ensure(s == STATUS_OK);
 }
 
-static void write_object(struct exporter *e, struct backup_record *r, uint64_t read_before)
+static uint64_t time_of(const struct exporter *e, const struct backup_record *r)
 {
     const struct backup_range *range =
         backup_chain_range(e->config->chain, slot_of_key(r->key.name));
     ensure(range != NULL);
-    if (object_is_expired(&r->object, range->time_ms) ||
+    return range->time_ms;
+}
+
+static void write_object(struct exporter *e, struct backup_record *r, uint64_t read_before)
+{
+    uint64_t time_ms = time_of(e, r);
+    if (object_is_expired(&r->object, time_ms) ||
         expiry_has_come(r->object.fields.last_ms, r->object.fields.horizon_ms)) {
         e->report.expired_keys++;
+        return;
+    }
+    if (r->object.type == OBJECT_TYPE_TIMESERIES) {
         return;
     }
     if (object_has_pages(&r->object)) {
@@ -212,7 +225,7 @@ static void write_object(struct exporter *e, struct backup_record *r, uint64_t r
     if (e->status != STATUS_OK) {
         return;
     }
-    object_hide_due_fields(&r->object, range->time_ms);
+    object_hide_due_fields(&r->object, time_ms);
     bool is_done = type_is_tree(r->object.type) ? write_tree(e, r, e->read_bytes - read_before)
                    : rdb_module_of(r->object.type) != NULL ? write_module(e, r)
                                                            : write_string(e, r);
@@ -235,6 +248,48 @@ static void write_libraries(struct exporter *e, struct bytes stored)
     if (d.has_failed) {
         e->status = error_set(e->error, STATUS_CORRUPT, "the functions are damaged in the backup");
     }
+}
+
+/* This takes a pass of its own, so that a refusal comes before the first byte. */
+static enum status list_series(struct exporter *e)
+{
+    const struct export_config *c = e->config;
+    char line[sizeof(struct quoted) + 80];
+    struct backup_record r;
+    enum status s;
+    while ((s = backup_chain_next(c->chain, &r, e->error)) == STATUS_OK) {
+        if (r.kind != BACKUP_OBJECT || r.object.type != OBJECT_TYPE_TIMESERIES ||
+            object_is_expired(&r.object, time_of(e, &r))) {
+            continue;
+        }
+        e->report.series++;
+        (void)snprintf(line,
+                       sizeof line,
+                       "a dump cannot carry the time series %s of database %d",
+                       target_quote(r.key.name).text,
+                       r.key.database);
+        if (c->note != NULL) {
+            c->note(line);
+        } else if (!c->skips) {
+            return error_set(e->error,
+                             STATUS_INVALID,
+                             "%s; use 'dougong backup', and 'dougong export --skip' for a dump "
+                             "without series",
+                             line);
+        }
+    }
+    if (s != STATUS_NOT_FOUND) {
+        return s;
+    }
+    backup_chain_rewind(c->chain);
+    if (e->report.series > 0 && !c->skips) {
+        return error_set(e->error,
+                         STATUS_INVALID,
+                         "the time series above cannot be exported (%" PRIu64
+                         " in all), so nothing was written; --skip leaves them out",
+                         e->report.series);
+    }
+    return STATUS_OK;
 }
 
 static void write_records(struct exporter *e)
@@ -279,6 +334,7 @@ enum status export_write(const struct export_config *config,
     buf_init(&e.pending, BUF_UNBOUNDED); /* It is flushed after each large element. */
 
     buf_append_text(&e.pending, dialects[e.report.dialect].magic);
+    e.status = e.summary->series > 0 ? list_series(&e) : STATUS_OK;
     write_records(&e);
     append_byte(&e, RDB_OPCODE_END);
     buf_append_u64(&e.pending, crc64_jones(e.crc, e.pending.data, e.pending.size));

@@ -33,7 +33,9 @@ struct export_config {
     struct export_port *port;
     enum export_dialect dialect; /* If no field expires, that of Redis 7.0 is written instead. */
     bool has_new_listpacks;
-    size_t memory_bytes; /* So much of the scratch file stays in memory. */
+    bool skips;                     /* Time series, which a dump cannot carry, are left out. */
+    void (*note)(const char *line); /* It is told of each of those, and may be NULL. */
+    size_t memory_bytes;            /* So much of the scratch file stays in memory. */
 };
 
 struct export_report {
@@ -41,13 +43,17 @@ struct export_report {
     uint64_t keys;
     uint64_t module_keys;  /* Only a server with their modules can load these. */
     uint64_t expired_keys; /* They had expired at the time of the backup, and are left out. */
+    uint64_t series;       /* They are left out. */
     uint64_t expiring_fields;
     uint64_t libraries;
     uint64_t indexes;              /* Their definitions are left out. */
     uint64_t strings_of_two_forms; /* Each server reads only one form of these. */
 };
 
-/* Returns CORRUPT for a value that makes no sense. After a failure, the dump has no end. */
+/*
+ * Returns CORRUPT for a value that makes no sense. After a failure, the dump has no end. For a time
+ * series that is not to be skipped it returns INVALID, before it has written anything.
+ */
 MUST_CHECK enum status export_write(const struct export_config *config,
                                     struct export_report *out_report,
                                     struct error *error);

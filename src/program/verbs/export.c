@@ -128,6 +128,7 @@ static void print_report(const struct job *j, const struct export_report *r)
                    ? "Redis 7 may crash; for it, leave out --new-listpacks"
                    : "Redis 8.8 and Valkey 9.1 may crash; for them, add --new-listpacks");
     }
+    print_count("time series", r->series);
     print_count("keys that had expired", r->expired_keys);
     print_count("marks of FENCEMIN", sum->counts.keys[DATABASE_MARKS]);
     print_count("znodes", sum->counts.znodes);
@@ -160,6 +161,8 @@ static enum status write_dump(struct job *j, struct error *error)
         .port = &j->scratch.port,
         .dialect = j->dialect,
         .has_new_listpacks = j->options.has_new_listpacks,
+        .skips = j->options.skips,
+        .note = progress_note,
         .memory_bytes = SCRATCH_MEMORY_BYTES,
     };
     enum status s = export_write(&config, &report, error);

@@ -46,7 +46,10 @@ static enum status export(enum export_dialect dialect) {
     struct backup_manifest m = manifest_of(1, 0); struct backup_memory file;
         struct backup_source *source = &file.source;
         struct export_port port = {.write_scratch = write_scratch, .read_scratch = read_scratch};
-        struct export_config config = {NULL, &dump.sink, &port, dialect, false, memory_bytes};
+        struct export_config config = {.sink = &dump.sink,
+                                       .port = &port,
+                                       .dialect = dialect,
+                                       .memory_bytes = memory_bytes};
         m.ranges[0].time_ms = NOW_MS; memset(scratch, 0, sizeof scratch);
         backup_memory_init(&file, "f"); backup_memory_deinit(&dump);
         backup_memory_init(&dump, "dump"); buf_init(&dump.bytes, MIB);
@@ -200,7 +203,11 @@ TEST(damaged_values_are_refused)
     for (enum object_type type = OBJECT_TYPE_STRING; type < OBJECT_TYPE_END; type++) {
         begin_tree((struct object){.type = type, .extent.count = 1}, 2, links_of(1, 0, 0));
         add_page(BYTES("nonsense"));
-        check_damaged();
+        if (type == OBJECT_TYPE_TIMESERIES) {
+            CHECK_EQ(export(EXPORT_REDIS_7_4), STATUS_INVALID); /* It is refused unread. */
+        } else {
+            check_damaged();
+        }
     }
     buf_deinit(&records);
     records = records_of("L\1xx");
