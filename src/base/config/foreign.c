@@ -24,7 +24,7 @@ static const struct foreign table[] = {
     {"loadmodule", .is_refused = true,
      .harmless = "*redisbloom.so* *redisearch.so* *rejson.so* *redistimeseries.so* *libjson.so* "
                  "*libsearch.so* *libvalkey_bloom.so*",
-     .reason = "no module is loaded; JSON, Bloom filters and search are built in"},
+     .reason = "no module is loaded; JSON, Bloom filters, time series and search are built in"},
     {"sentinel", .is_refused = true,
      .reason = "every node answers as a Sentinel by itself; see sentinel-masters and "
                "listen-sentinel"},
@@ -34,6 +34,8 @@ static const struct foreign table[] = {
                "lets everybody connect"},
     {"enable-module-command enable-protected-configs",
      .reason = "clients can neither load modules nor move files"},
+    {"ts-compaction-policy ts-duplicate-policy ts-retention-policy ts-ignore-*",
+     .reason = "series have no configured defaults; give these to TS.CREATE or TS.CREATERULE"},
     {"search-* ts-* bf-* cf-* search.* json.* bf.*",
      .reason = "no module is loaded, and the built-in types have no settings"},
     {"lua-enable-* lua.*",
