@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "command/rdb/module.h"
 #include "program/migrate/recreate.h"
+#include "program/migrate/uncertain.h"
 
 /*
  * A later run makes the same batches of the same files, and passes over those that are stored.
@@ -38,6 +39,7 @@ struct traversal {
     struct rdb_file file;
     uint64_t items; /* before the current one, in all dumps */
     uint64_t keys;  /* that are stored, or counted */
+    uint64_t series;
     uint64_t batches;
     uint64_t crc;
     bool is_at_end;
@@ -67,6 +69,12 @@ static void on_progress(void *owner, uint64_t offset)
 static bool is_foreign(const struct traversal *p, struct bytes key)
 {
     return p->master.all != NULL && !master_owns(p->master, key);
+}
+
+/* A master is asked for its series at the switch. */
+static bool is_left_to_switch(const struct traversal *p, const struct rdb_item *item)
+{
+    return p->master.all != NULL && rdb_item_is_series(item);
 }
 
 static void judge_file(struct traversal *p, struct bytes last_key)
@@ -119,7 +127,8 @@ static bool walk(struct traversal *p, const struct import_dump *dumps, size_t co
                 item.obstacle = "its slot belongs to another master; let slots finish moving";
             } else if (target_is_own_key(item.key)) {
                 item.obstacle = "the import needs this key itself";
-            } else if (rdb_module_of(item.type) != NULL && p->target->level < LEVEL_MODULE_TYPES) {
+            } else if ((rdb_module_of(item.type) != NULL || rdb_item_is_series(&item)) &&
+                       p->target->level < LEVEL_MODULE_TYPES) {
                 item.obstacle = "its type needs a higher level of the cluster; upgrade all nodes";
             }
             /* Nodes with other memory get other batches, so those are another load (IMPORT-2). */
@@ -199,6 +208,8 @@ static void survey_item(struct traversal *p, const struct rdb_item *item)
         target_note(p->target, "%s: " IMPORT_INDEXES_NOTE, p->dump->name);
     } else if (item->kind == RDB_ITEM_OTHER) {
         survey_list(p->survey, p->dump->name, item->obstacle);
+    } else if (is_left_to_switch(p, item)) {
+        rights_check_key(&p->survey->rights, item);
     } else if (item->obstacle != NULL) {
         survey_list_key(p->survey, p->dump->name, item->database, item->key, item->obstacle);
     } else {
@@ -311,6 +322,11 @@ static void store_item(struct traversal *p, const struct rdb_item *item)
     }
     if (item->obstacle == NULL) {
         p->keys += recreate_key(&r, item) ? 1 : 0;
+    } else if (is_left_to_switch(p, item)) {
+        if (!batch_is_full(&t->batch) || flush(p)) {
+            uncertain_note_type(t, p->master.number, (uint8_t)item->database, item->key, true);
+            p->series++;
+        }
     } else if (p->master.all != NULL) {
         t->checkpoint.has_skipped = true;
         if (!is_foreign(p, item->key) && (!batch_is_full(&t->batch) || flush(p))) {
@@ -333,6 +349,13 @@ bool dumps_store(struct target *t, struct master master, struct bytes dump, uint
         return false;
     }
     target_note(t, "%s: its dump is stored, keys: %" PRIu64, master_address(master), p.keys);
+    if (p.series > 0) {
+        target_note(t,
+                    "%s: its time series (%" PRIu64
+                    ") are copied only by --switch, while its writes are paused",
+                    master_address(master),
+                    p.series);
+    }
     *out_database = p.file.stream_database;
     return true;
 }

@@ -139,8 +139,16 @@ static void note_what_is_lost(struct follower *f, uint32_t i)
                 p->is_in_block ? ", which is inside a transaction or script" : "",
                 p->needs_dump ? "; a full sync was due" : "");
     for (struct uncertain_key *u = uncertain_first(t, i); u != NULL; u = uncertain_next(t, u)) {
+        target_note(
+            t,
+            "%s of database %u is missing, or may differ from the result that the source had",
+            target_quote(u->key).text,
+            u->database);
+    }
+    for (struct uncertain_key *u = uncertain_first_series(t, i); u != NULL;
+         u = uncertain_next(t, u)) {
         target_note(t,
-                    "%s of database %u may differ from the result that the source had",
+                    "the time series %s of database %u is missing or incomplete",
                     target_quote(u->key).text,
                     u->database);
     }

@@ -15,6 +15,7 @@ migrate_lib = static_library(
         'replay.c',
         'results.c',
         'rights.c',
+        'series.c',
         'survey.c',
         'switch.c',
         'target.c',

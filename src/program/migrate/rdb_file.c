@@ -28,6 +28,9 @@
 #define TYPE_ARRAY 28u
 #define AOF_ADVICE "start Redis on it, and import the dump that SAVE writes"
 
+const char rdb_series_obstacle[] =
+    "it is a time series, which only `dougong import --follow` brings, from a running server";
+
 enum array_tag {
     ARRAY_STRING,
     ARRAY_INTEGER,
@@ -283,6 +286,9 @@ static void take_value_of_module(struct rdb_file *f, struct rdb_item *item)
         /* A value that is stored like a bitmap has directories too. */
         item->estimate.bytes =
             item->text.size + (item->text.size > LIMIT_VALUE_BYTES ? STRING_FLAT_BYTES : 0);
+    } else if (item->obstacle == NULL && strstr(unknown, "(TSDB-TYPE)") != NULL) {
+        item->type = OBJECT_TYPE_TIMESERIES;
+        item->obstacle = rdb_series_obstacle;
     } else if (item->obstacle == NULL) {
         item->obstacle = verdict == RDB_MODULE      ? unknown
                          : verdict == RDB_TOO_LARGE ? "it is larger than its type may be here"

@@ -72,6 +72,14 @@ static inline bool rdb_item_is_bitmap(const struct rdb_item *item)
     return item->type == OBJECT_TYPE_STRING && item->text.size > LIMIT_VALUE_BYTES;
 }
 
+/* A time series is not read, and has this obstacle unless it has another. */
+extern const char rdb_series_obstacle[];
+
+static inline bool rdb_item_is_series(const struct rdb_item *item)
+{
+    return item->obstacle == rdb_series_obstacle;
+}
+
 /* Moves the offset to the next page that has bits and returns that, or else no bytes. */
 struct bytes rdb_next_bitmap_page(struct bytes text, size_t *inout_offset);
 

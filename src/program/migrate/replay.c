@@ -318,7 +318,7 @@ static void add_command(struct replay *r, struct batch *b)
         add_trimming(r, b);
     } else if (r->action == ACTION_RELEASE) {
         add_release(r, b);
-    } else if (r->action == ACTION_WRITE) {
+    } else if (r->action == ACTION_WRITE && r->command->section != SECTION_TIMESERIES) {
         batch_begin(b, r->at.database, "");
         batch_add_all(b, r->args, r->count);
         b->weight += (r->command->flags & COMMAND_COPIES) != 0 ? COPY_WEIGHT : 0;

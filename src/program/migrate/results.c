@@ -49,6 +49,9 @@ void results_reset(struct results *r, struct target *t, struct master m)
 
 uint64_t results_certain_end(struct results *r, struct target *t, struct master m)
 {
+    if (uncertain_first_series(t, m.number) != NULL) {
+        return 0;
+    }
     if (uncertain_first(t, m.number) == NULL) {
         r->certain_end = position_of(t, m)->offset;
     }
@@ -287,7 +290,7 @@ static bool check_values(const struct results *r,
     survey_init(&survey, t);
     open_dump(&file, t, dump);
     while (next_result(r, t, m, &file, &item) != NULL) {
-        if (item.obstacle != NULL) {
+        if (item.obstacle != NULL && !rdb_item_is_series(&item)) {
             survey_list_key(&survey, master_address(m), item.database, item.key, item.obstacle);
         }
     }
@@ -315,7 +318,14 @@ static bool store_values(const struct results *r,
     struct recreation recreation = {&file, &t->batch, commit, t, RECREATE_WHOLE_WEIGHT};
     open_dump(&file, t, dump);
     for (struct uncertain_key *u; (u = next_result(r, t, m, &file, &item)) != NULL;) {
+        if (batch_is_full(&t->batch) && !target_commit(t)) {
+            break;
+        }
         delete_key(t, u);
+        if (rdb_item_is_series(&item)) {
+            uncertain_note_type(t, m.number, u->database, item.key, true);
+            continue;
+        }
         if (item.obstacle != NULL) {
             t->checkpoint.has_skipped = true;
             target_skip_key(t, item.database, item.key);

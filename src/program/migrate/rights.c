@@ -14,7 +14,7 @@
 #define FOR_BITMAPS (1u << 31)
 #define FOR(type) (1u << OBJECT_TYPE_##type)
 
-/* These are the commands of target.c, survey.c and recreate.c. They are queued, and never run. */
+/* These are the commands of target.c, survey.c, recreate.c and series.c. They are only queued. */
 static const struct {
     const char *words;
     unsigned need;
@@ -42,6 +42,11 @@ static const struct {
     {"XCLAIM" KEY " 0 0 0 0", FOR(STREAM)},
     {"XGROUP CREATE" KEY " 0 0", FOR(STREAM)},
     {"XGROUP CREATECONSUMER" KEY " 0 0", FOR(STREAM)},
+    {"TS.CREATE" KEY, FOR(TIMESERIES)},
+    {"TS.ALTER" KEY, FOR(TIMESERIES)},
+    {"TS.ADD" KEY " 0 0", FOR(TIMESERIES)},
+    {"TS.MADD" KEY " 0 0", FOR(TIMESERIES)},
+    {"TS.CREATERULE" KEY KEY " AGGREGATION sum 1", FOR(TIMESERIES)},
 };
 
 void rights_check_init(struct rights_check *c, struct target *t)
@@ -83,7 +88,8 @@ void rights_check_begin(struct rights_check *c)
 
 void rights_check_key(struct rights_check *c, const struct rdb_item *item)
 {
-    c->needs |= recreate_is_whole(item, RECREATE_WHOLE_WEIGHT) ? 0 : 1u << item->type;
+    bool is_whole = recreate_is_whole(item, RECREATE_WHOLE_WEIGHT) && !rdb_item_is_series(item);
+    c->needs |= is_whole ? 0 : 1u << item->type;
     c->needs |= rdb_item_is_bitmap(item) ? FOR_BITMAPS : 0;
     if (c->tries_keys) {
         batch_begin(&c->keys, 0, "SET");

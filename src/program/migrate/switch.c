@@ -3,7 +3,7 @@
  *
  * 1. It waits until the cluster is at most NEAR_MS behind, so that the pause will be short.
  * 2. It pauses the masters' writes for a minute, and waits for their offsets.
- * 3. It stores the libraries and the uncertain keys, and compares the numbers of keys.
+ * 3. It stores the libraries, the series and the uncertain keys, and compares the numbers of keys.
  * 4. It pauses them for a day, makes sure of the offsets again, and opens the cluster.
  *
  * A failure before the opening ends the pause, and a kill before step 4 lets it lapse. Masters that
@@ -12,10 +12,12 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/list.h"
 #include "base/mem.h"
 #include "program/migrate/erase.h"
 #include "program/migrate/follow.h"
 #include "program/migrate/replay.h"
+#include "program/migrate/series.h"
 #include "program/migrate/survey.h"
 #include "program/migrate/uncertain.h"
 
@@ -35,6 +37,8 @@ struct switching {
     uint64_t note_ms;
     uint64_t lapse_ms; /* The short pause lasts at least until then. */
     uint32_t lost_count;
+    struct series_pause series;
+    uint64_t series_changes; /* of the target, when the series were copied */
 };
 
 static struct master master_of(const struct switching *s, uint32_t number)
@@ -250,7 +254,8 @@ static bool compare_counts(struct switching *s)
             there += s->infos[i].keys[d];
         }
         s->keys += here;
-        if (here == there || s->lost_count > 0 || !target_is_good(t)) {
+        bool is_same = here <= there && there - here <= s->series.hidden[d];
+        if (is_same || s->lost_count > 0 || !target_is_good(t)) {
             continue;
         }
         target_note(t,
@@ -282,19 +287,44 @@ static bool has_uncertain(struct switching *s)
     return false;
 }
 
+/* Returns false if the pause may have lapsed. */
+static bool renew_pause(struct series_pause *pause)
+{
+    struct switching *s = container_of(pause, struct switching, series);
+    uint64_t now_ms = target_now_ms(s->target);
+    bool is_good = true;
+    if (now_ms + SHORT_PAUSE_MS / 2 > s->lapse_ms) {
+        is_good = pause_all(s, SHORT_PAUSE_MS) && target_now_ms(s->target) < s->lapse_ms;
+        s->lapse_ms = now_ms + SHORT_PAUSE_MS;
+    }
+    return is_good;
+}
+
+static bool copy_series(struct switching *s)
+{
+    bool is_good = true;
+    s->series = (struct series_pause){.renew = renew_pause};
+    living_each(i, s)
+    {
+        is_good = is_good && series_copy(s->target, master_of(s, i), &s->series);
+    }
+    s->series_changes = s->target->series_changes;
+    return is_good;
+}
+
+/* Somebody may have ended the pause, or a replica may have taken over (IMPORT-11). */
+static bool has_same_series(const struct switching *s)
+{
+    return s->series_changes == s->target->series_changes;
+}
+
 /* This may take a whole dump, so the pause is renewed meanwhile. */
 static bool fetch_results(struct switching *s)
 {
-    struct target *t = s->target;
     bool is_good = true;
     s->follower->is_urgent = true;
     while (is_good && has_uncertain(s)) {
-        uint64_t now_ms = target_now_ms(t);
-        if (now_ms + SHORT_PAUSE_MS / 2 > s->lapse_ms) {
-            is_good = pause_all(s, SHORT_PAUSE_MS) && target_now_ms(t) < s->lapse_ms;
-            s->lapse_ms = now_ms + SHORT_PAUSE_MS;
-        }
-        is_good = is_good && follow_step(s->follower);
+        is_good = renew_pause(&s->series) && follow_step(s->follower);
     }
     s->follower->is_urgent = false;
     return is_good;
@@ -306,9 +336,11 @@ static bool finish_copy(struct switching *s)
     struct target *t = s->target;
     s->lapse_ms = target_now_ms(t) + SHORT_PAUSE_MS;
     return pause_all(s, SHORT_PAUSE_MS) && has_no_moving_slot(s) && catch_up(s, CATCH_UP_MS) &&
-           take_over_with_libraries(s) && fetch_results(s) && erase_skipped(t) &&
-           compare_counts(s) && pause_all(s, LONG_PAUSE_MS) && target_now_ms(t) < s->lapse_ms &&
-           catch_up(s, CATCH_UP_MS) && !has_uncertain(s) && has_same_masters(s);
+           take_over_with_libraries(s) && copy_series(s) && fetch_results(s) &&
+           has_same_series(s) && erase_skipped(t) && compare_counts(s) &&
+           pause_all(s, LONG_PAUSE_MS) && target_now_ms(t) < s->lapse_ms &&
+           catch_up(s, CATCH_UP_MS) && !has_uncertain(s) && has_same_series(s) &&
+           has_same_masters(s);
 }
 
 static bool prepare(struct switching *s)

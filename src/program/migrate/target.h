@@ -49,8 +49,9 @@ struct target {
     struct checkpoint checkpoint; /* The next commit stores it. */
     struct batch batch;
     struct preflight_limits limits;
-    struct omap uncertain; /* These two belong to uncertain.c. */
+    struct omap uncertain; /* These three belong to uncertain.c. */
     struct buf uncertain_name;
+    uint64_t series_changes; /* It rises whenever a series may have changed at a master. */
     /* One transaction is under way at a time, so it is this weight that follows the distance. */
     uint64_t commit_weight;
     uint64_t look_ms; /* how long the checkpoint last took to read */

@@ -1,7 +1,9 @@
 #include "program/migrate/uncertain.h"
 
-/* In the map, a key stands behind its master in two bytes and its database in one. */
+/* In the map, a key stands behind its list in two bytes and its database in one. */
 #define PREFIX_BYTES 3u
+/* The number of a list is that of its master, plus this for series. */
+#define SERIES_LISTS IMPORT_MASTERS_MAX
 
 /*
  * Masters rewrite the other commands of this kind, such as SPOP, INCRBYFLOAT and XTRIM with `~`. A
@@ -44,10 +46,15 @@ static const bool stores_in_first[] = {
 
 /* ---- the map --------------------------------------------------------------------------------- */
 
-/* The name is lent until the next call. */
-static struct bytes name_of(struct target *t, uint32_t master, uint8_t database, struct bytes key)
+static uint32_t list_of(const struct uncertain_key *u)
 {
-    const uint8_t prefix[PREFIX_BYTES] = {(uint8_t)(master >> 8), (uint8_t)master, database};
+    return u->master + (u->is_series ? SERIES_LISTS : 0);
+}
+
+/* The name is lent until the next call. */
+static struct bytes name_of(struct target *t, uint32_t list, uint8_t database, struct bytes key)
+{
+    const uint8_t prefix[PREFIX_BYTES] = {(uint8_t)(list >> 8), (uint8_t)list, database};
     buf_clear(&t->uncertain_name, SIZE_MAX);
     buf_append(&t->uncertain_name, prefix, sizeof prefix);
     buf_append_bytes(&t->uncertain_name, key);
@@ -67,16 +74,18 @@ struct uncertain_key *uncertain_find(struct target *t,
                                      struct bytes key)
 {
     struct omap_item item;
-    bool is_there = t->uncertain.count > 0 && database < LIMIT_DATABASES &&
-                    omap_get(&t->uncertain, name_of(t, master, (uint8_t)database, key), &item);
+    bool is_there =
+        t->uncertain.count > 0 && database < LIMIT_DATABASES &&
+        (omap_get(&t->uncertain, name_of(t, master, (uint8_t)database, key), &item) ||
+         omap_get(&t->uncertain, name_of(t, master + SERIES_LISTS, (uint8_t)database, key), &item));
     return is_there ? value_of(&item) : NULL;
 }
 
-static struct uncertain_key *seek(struct target *t, uint32_t master, struct bytes name)
+static struct uncertain_key *seek(struct target *t, uint32_t list, struct bytes name)
 {
     struct omap_item item;
     struct uncertain_key *u = omap_seek(&t->uncertain, name, &item) ? value_of(&item) : NULL;
-    return u != NULL && u->master == master ? u : NULL;
+    return u != NULL && list_of(u) == list ? u : NULL;
 }
 
 struct uncertain_key *uncertain_first(struct target *t, uint32_t master)
@@ -84,25 +93,54 @@ struct uncertain_key *uncertain_first(struct target *t, uint32_t master)
     return seek(t, master, name_of(t, master, 0, bytes_of_text("")));
 }
 
-struct uncertain_key *uncertain_next(struct target *t, const struct uncertain_key *u)
+struct uncertain_key *uncertain_first_series(struct target *t, uint32_t master)
 {
-    (void)name_of(t, u->master, u->database, u->key);
-    buf_append(&t->uncertain_name, "", 1);
-    return seek(t, u->master, buf_bytes(&t->uncertain_name));
+    return uncertain_first(t, master + SERIES_LISTS);
 }
 
+struct uncertain_key *uncertain_next(struct target *t, const struct uncertain_key *u)
+{
+    (void)name_of(t, list_of(u), u->database, u->key);
+    buf_append(&t->uncertain_name, "", 1);
+    return seek(t, list_of(u), buf_bytes(&t->uncertain_name));
+}
+
+/* The key must not be borrowed from the map. */
 static void put(struct target *t, const struct uncertain_key *u)
 {
+    uint32_t other = u->master + (u->is_series ? 0 : SERIES_LISTS);
+    omap_remove(&t->uncertain, name_of(t, other, u->database, u->key));
     omap_put(&t->uncertain,
-             name_of(t, u->master, u->database, u->key),
+             name_of(t, list_of(u), u->database, u->key),
              blob_copy(bytes_of(u, sizeof *u)));
+}
+
+static void add(struct target *t, const struct uncertain_key *u)
+{
+    put(t, u);
+    t->series_changes += u->is_series;
+    t->checkpoint.has_uncertain = true;
+    target_add_to_set(t, TARGET_UNCERTAIN_KEY, u->database, u->key);
+}
+
+void uncertain_note_type(struct target *t,
+                         uint32_t master,
+                         uint8_t database,
+                         struct bytes key,
+                         bool is_series)
+{
+    add(t,
+        &(struct uncertain_key){.key = key,
+                                .master = master,
+                                .database = database,
+                                .is_series = is_series});
 }
 
 void uncertain_remove(struct target *t, struct uncertain_key *u)
 {
     batch_begin(&t->batch, u->database, "SREM " TARGET_UNCERTAIN_KEY);
     batch_add(&t->batch, u->key);
-    omap_remove(&t->uncertain, name_of(t, u->master, u->database, u->key));
+    omap_remove(&t->uncertain, name_of(t, list_of(u), u->database, u->key));
     if (batch_is_full(&t->batch)) {
         (void)target_commit(t);
     }
@@ -110,10 +148,12 @@ void uncertain_remove(struct target *t, struct uncertain_key *u)
 
 bool uncertain_remove_all(struct target *t, uint32_t master, uint64_t first, uint64_t end)
 {
-    for (struct uncertain_key *u = uncertain_first(t, master), *next; u != NULL; u = next) {
-        next = uncertain_next(t, u);
-        if (u->database >= first && u->database < end) {
-            uncertain_remove(t, u);
+    for (uint32_t list = master; list <= master + SERIES_LISTS; list += SERIES_LISTS) {
+        for (struct uncertain_key *u = uncertain_first(t, list), *next; u != NULL; u = next) {
+            next = uncertain_next(t, u);
+            if (u->database >= first && u->database < end) {
+                uncertain_remove(t, u);
+            }
         }
     }
     return t->batch.weight == 0 ? target_is_good(t) : target_commit(t);
@@ -158,6 +198,9 @@ static bool is_uncertain_itself(const struct target *t, const struct streamed_wr
             return true;
         }
     }
+    if (w->command->section == SECTION_TIMESERIES) {
+        return true;
+    }
     /* A pattern may name any key. */
     return t->uncertain.count > 0 && w->command->id == COMMAND_ID_SORT && has_word(w, "get");
 }
@@ -191,16 +234,19 @@ static bool mark(void *context, uint8_t database, struct bytes key, bool is_writ
     if (was == NULL && m->deletes) {
         return true;
     }
-    put(t,
+    bool was_series = was != NULL && was->is_series;
+    bool is_series =
+        m->write->command->section == SECTION_TIMESERIES || (was_series && !m->deletes);
+    t->series_changes += was_series;
+    add(t,
         &(struct uncertain_key){.since = m->since,
                                 .written = m->write->end,
                                 .fetched = was != NULL ? was->fetched : 0,
                                 .key = key,
                                 .master = m->write->master,
                                 .database = database,
-                                .is_deleted = m->deletes});
-    t->checkpoint.has_uncertain = true;
-    target_add_to_set(t, TARGET_UNCERTAIN_KEY, database, key);
+                                .is_deleted = m->deletes,
+                                .is_series = is_series});
     return true;
 }
 
