@@ -5,6 +5,7 @@
 #include "base/level.h"
 #include "base/limits.h"
 #include "sim/checkers/repeats.h"
+#include "sim/checkers/series_queues.h"
 #include "sim/client_kinds.h"
 #include "sim/run_internal.h"
 
@@ -176,6 +177,11 @@ static bool is_scenario_done(const struct run *r)
 static bool are_chores_done(const struct run *r)
 {
     return !watch_has_chores(&r->watch);
+}
+
+static bool are_queues_empty(const struct run *r)
+{
+    return !plan_has(&r->plan, WITH(SERIES)) || series_queues_are_empty(&r->watch);
 }
 
 static bool is_freed(const struct run *r)
@@ -501,6 +507,7 @@ static void read_everywhere(struct run *r, const char *what)
 /* After a clean restart the stores are synced, and show all of the state. */
 static void compare(struct run *r, bool is_synced)
 {
+    run_expect(r, are_queues_empty, ANSWER_PATIENCE_US, "a source keeps the buckets of its rule");
     if (is_cluster(r) && !settle(r) && run_goes_on(r)) {
         watch_print(&r->watch, r->report);
         world_fail(&r->world, "the replicas do not become equal");

@@ -19,6 +19,7 @@
 #include "sim/clients/own_writes.h"
 #include "sim/clients/scanners.h"
 #include "sim/clients/searchers.h"
+#include "sim/clients/series/series.h"
 #include "sim/clients/slow_reads.h"
 #include "sim/clients/streams/streams.h"
 #include "sim/clients/times.h"
@@ -62,6 +63,7 @@ struct run {
     struct module_client documents;
     struct module_client filters;
     struct searchers searchers;
+    struct series_clients series;
     struct droppers droppers;
     struct stale_clients stale;
     struct cache cache;

@@ -146,6 +146,7 @@ static void run_init(struct run *r)
     documents_init(&r->documents, &r->workload, plan_has(plan, WITH(DOCUMENTS)));
     filters_init(&r->filters, &r->workload, plan_has(plan, WITH(FILTERS)));
     searchers_init(&r->searchers, &r->workload, &plan->searchers);
+    series_clients_init(&r->series, &r->workload, plan_has(plan, WITH(SERIES)));
     droppers_init(&r->droppers, &r->workload, &r->faults, &r->admin, &plan->droppers);
     cache_init(&r->cache, &r->workload, &plan->cache);
     feed_clients_init(&r->feed, &r->workload, &plan->feed);
@@ -156,6 +157,7 @@ static void run_init(struct run *r)
     heavy_init(&r->heavy, &r->network, plan->env.groups);
     admin_init(&r->admin, &r->workload, &r->watch, &plan->admin);
     backups_init(&r->backups, &r->deals, &r->objects, &r->faults, &r->admin);
+    r->backups.series = &r->series;
     restorer_init(&r->restorer, &r->faults, &r->admin);
     skew_init(&r->skew, &r->watch);
     steps_init(&r->steps, &r->admin);

@@ -265,6 +265,7 @@ struct view *image_view(struct image *m, uint8_t database, struct execution *out
     *out_execution = (struct execution){.has_pages = true, .work_max = UINT64_MAX};
     m->database = database;
     m->view.execution = out_execution;
+    m->view.spans_groups = true; /* A destination of a rule is read with its source. */
     return &m->view;
 }
 
@@ -326,13 +327,20 @@ static bool is_sparse(const struct image *m, struct bytes name)
            object.type == OBJECT_TYPE_STRING && string_size_of(&object) > LIMIT_VALUE_BYTES;
 }
 
+static bool is_series(const struct image *m, struct bytes name)
+{
+    struct omap_item item;
+    return omap_get(&m->objects, name, &item) && object_of(&item).type == OBJECT_TYPE_TIMESERIES;
+}
+
 void image_put_reads(const struct image *m, struct bytes name, bool hides_fields, struct buf *out)
 {
     const char *whole = is_sparse(m, name) ? "BITCOUNT" : "DUMP"; /* It is too long for a DUMP. */
     const char *const reads[IMAGE_KEY_READS] = {hides_fields ? "HGETALL" : whole, "PEXPIRETIME"};
     for (unsigned i = 0; i < IMAGE_KEY_READS; i++) {
+        bool is_newest = i == 0 && is_series(m, name); /* It has no DUMP, and its own checker. */
         resp_write_array(out, 2);
-        resp_write_bulk_text(out, reads[i]);
+        resp_write_bulk_text(out, is_newest ? "TS.GET" : reads[i]);
         resp_write_bulk(out, key_of(name));
     }
 }

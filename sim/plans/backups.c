@@ -11,7 +11,7 @@ void plan_init_restore(struct plan *plan, const struct plan *old, uint64_t old_u
     static const unsigned sizes[] = {1, 3, PLAN_NODES_MAX};
     *plan = (struct plan){
         .kind = old->kind,
-        .rows = old->rows & (WITH(BACKUPS) | WITH(DELTAS)),
+        .rows = old->rows & (WITH(BACKUPS) | WITH(DELTAS) | WITH(SERIES)),
         .nodes = sizes[prng_below(p, COUNT_OF(sizes))],
         .faults_us = 8 * SECOND_US,
         .has_faults = true,

@@ -6,7 +6,7 @@
     (WITH(ORDER) | WITH(DYING) | WITH(BULK) | WITH(FUNCTIONS) | WITH(WAITERS) | WITH(STREAMS) |    \
      WITH(LOCKS) | WITH(USERS) | WITH(COMMIT_ORDER) | WITH(TRACKING) | WITH(BITMAPS) |             \
      WITH(DOCUMENTS) | WITH(FILTERS) | WITH(STALE) | WITH(CLUSTER_MODE) | WITH(ZNODES) |           \
-     WITH(EVICTIONS))
+     WITH(EVICTIONS) | WITH(SERIES))
 
 void plan_add_search(struct plan *plan, struct prng *p)
 {

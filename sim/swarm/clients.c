@@ -255,6 +255,12 @@ void row_search(struct plan *plan, struct prng *p)
     plan_add_search(plan, p);
 }
 
+void row_series(struct plan *plan, struct prng *p)
+{
+    add_groups(plan, prng_chance(p, 800) && !plan_has(plan, WITH(SPLITS)) ? 3 : 1);
+    plan->env.snapshot_rate += 128 * KIB;
+}
+
 void row_tracking(struct plan *plan, struct prng *p)
 {
     add_groups(plan, prng_chance(p, 500) && !plan_has(plan, WITH(SPLITS)) ? 2 : 1);
@@ -311,6 +317,7 @@ void row_evictions(struct plan *plan, struct prng *p)
         .is_on = true,
         .may_evict_all = prng_chance(p, 500) && is_alone(plan) && !plan->admin.is_on,
         .may_evict_volatile = plan->searchers.has_evictions,
+        .has_series = !plan_has(plan, WITH(UPGRADE) | WITH(WIPE)),
         .has_story = (plan->rows & rows_of_kind(SWARM_CLIENT) & ~quiet) == 0,
         .think_us_max = (is_alone(plan) ? 50 : 100) * MS_US,
         .change_gap_us_max = 3 * SECOND_US,

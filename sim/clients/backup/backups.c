@@ -262,6 +262,7 @@ unsigned backups_judge(struct backups *b, struct image *m, const struct backup_s
     judge_keys(b->deals->workload, m, s);
     deals_judge_backup(b->deals, m, s->us);
     objects_judge_backup(b->objects, m, &s->objects);
+    series_judge_backup(b->series, m, s->us);
     b->version_max = MAX(b->version_max, m->version_max);
     return steps;
 }

@@ -7,6 +7,7 @@
 
 #include "sim/clients/backup/relay.h"
 #include "sim/clients/objects.h"
+#include "sim/clients/series/series.h"
 #include "sim/clients/txn/transactions.h"
 
 #define BACKUPS_MAX 24u
@@ -22,6 +23,7 @@ struct saved_file {
 
 struct backups {
     struct relay relay;
+    struct series_clients *series;
     struct saved_file files[BACKUPS_MAX]; /* the whole ones */
     unsigned count;
     uint64_t version_max; /* In the end, no version or token of the cluster is higher. */

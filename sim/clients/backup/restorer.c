@@ -316,6 +316,7 @@ static void run_last(void *ctx)
     /* This is a flush from before the restore that arrives late. */
     (void)tool_ask(&r->tool, bytes_of_text("DOUGONG LOAD FLUSH 0\n"), 1);
     backup_compare(&r->image, &r->tool, OUTSIDER_DATABASE);
+    series_compare(r->old->series, &r->tool, &r->image);
     compare_new_backup(r);
     relay_try(&r->old->relay, &r->tool, r->file->steps);
     for (unsigned i = 0; i < BACKUP_TOKENS; i++) {

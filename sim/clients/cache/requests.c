@@ -27,12 +27,13 @@ static const struct paged_type {
     {"'SADD',k,e", "SCARD", ELEMENTS},
     {"'ZADD',k,i,e", "ZCARD", ELEMENTS},
     {"'XADD',k,'*','f',e", "XLEN", ELEMENTS},
+    {"'TS.ADD',k,i,i,'LABELS','cached',i == 1 and e:rep(20) or e", "EXISTS", 1},
 };
 
-/* Returns NULL for a string of tags. */
-static const struct paged_type *type_of(uint32_t key)
+/* Returns NULL for a string of tags. The last type needs a higher level than evictions do. */
+static const struct paged_type *type_of(const struct cache *c, uint32_t key)
 {
-    size_t count = COUNT_OF(paged_types);
+    size_t count = COUNT_OF(paged_types) - (c->options.has_series ? 0 : 1);
     return key < CACHE_STRINGS ? NULL : &paged_types[key % count];
 }
 
@@ -102,7 +103,7 @@ static void put(struct cache_client *c,
 
 static void put_step(struct cache_client *c, struct buf *script, const struct cache_step *s)
 {
-    const struct paged_type *type = type_of(s->key);
+    const struct paged_type *type = type_of(c->all, s->key);
     char text[ITEM_BYTES + TAG_BYTES];
     if (!s->is_write) {
         put(c, script, type != NULL ? type->measure : "GET", s->key, "");
@@ -230,7 +231,7 @@ static bool parse_items(struct bytes text, struct tags *out)
 
 static const char *take_read(struct cache *c, const struct cache_step *s, struct resp_value v)
 {
-    const struct paged_type *type = type_of(s->key);
+    const struct paged_type *type = type_of(c, s->key);
     struct tags tags = {.each = {c->keys[s->key].tag}, .count = v.integer != 0 ? 1 : 0};
     if (type != NULL ? v.integer != 0 && v.integer != type->size : !parse_items(v.text, &tags)) {
         return "a key holds what nobody has written";
@@ -364,7 +365,7 @@ void cache_note_eviction(struct cache *c, struct bytes name, const struct object
     ensure(key < c->history.key_count);
     struct tags tags = {.each = {c->keys[key].tag}, .count = 1};
     const char *wrong = "it holds what nobody has written";
-    if (type_of(key) != NULL || parse_items(object->value, &tags)) {
+    if (type_of(c, key) != NULL || parse_items(object->value, &tags)) {
         wrong = evicted_lists_evict(&c->history, key, now_us(c), tags.each, tags.count);
         c->keys[key].at_most -= tags.count;
     }

@@ -364,6 +364,7 @@ void standby_reader_run(void *ctx)
     struct standby_reader *reader = ctx;
     struct replayer *r = reader->replayer;
     struct tool *t = &reader->tool;
+    struct series_clients *series = r->old->backups->series;
     while (!r->is_open && !tool_must_end(t)) {
         think(r, t);
         if (prng_chance(&t->prng, 200)) {
@@ -373,6 +374,8 @@ void standby_reader_run(void *ctx)
             try_write(r, t);
         } else if (r->reached > 0 && r->options.searchers != NULL && prng_chance(&t->prng, 300)) {
             standby_search(r, t, backup_wall_ms(t) - SKEW_MS);
+        } else if (r->reached > 0 && series->count > 0 && prng_chance(&t->prng, 400)) {
+            series_read_standby(series, t, r);
         } else {
             try_read(r, t);
         }

@@ -323,6 +323,7 @@ static void run_last(void *ctx)
     if (!r->options.is_clock_behind) {
         backup_compare(&moment->image, t, REPLAYER_DATABASE);
     }
+    series_compare(r->old->backups->series, t, &moment->image);
     image_init(&image);
     if (backup_take_image(t, &image)) {
         compare_images(r, &moment->image, &image);

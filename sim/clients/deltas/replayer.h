@@ -34,6 +34,7 @@ struct replayer {
     struct replayer_options options;
     struct tally reads;    /* that a standby has served */
     struct tally searches; /* likewise */
+    struct tally series_reads;
     unsigned kills;
     bool is_stranded;
     bool has_crossed_break;
