@@ -30,9 +30,6 @@ struct ts_facts ts_facts_of(const struct object *object)
         return (struct ts_facts){0};
     }
     if (object->value.data == NULL) {
-        return (struct ts_facts){.is_unknown = true, .has_queue = true};
-    }
-    if (object->value.data == NULL) {
         return (struct ts_facts){.is_unknown = true};
     }
     struct decoder d = decoder_of(tree_annex_of(object));
