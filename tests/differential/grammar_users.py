@@ -211,7 +211,7 @@ def cat(g) -> Step:
 
     def without_modules(replies: list) -> list:
         ((kind, names),) = replies
-        own = (b"json", b"bloom", b"search")
+        own = (b"json", b"bloom", b"search", b"timeseries")
         return [(kind, [n for n in names if n[1] not in own] if kind == "*" else names)]
 
     if g.chance(0.1):

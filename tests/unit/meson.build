@@ -167,6 +167,7 @@ unit_tests = {
         'string_set',
         'syntax',
         'table',
+        'timeseries',
         'write_set',
     ],
     'shard': [

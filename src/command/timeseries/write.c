@@ -53,7 +53,9 @@ const struct command command_table_timeseries_write[] = {
     },
     {
         TS_COMMAND("ts.madd", "Add samples to existing time series"),
-        FAN_OUT_COMMAND(SECTION_TIMESERIES, COMMAND_MERGE_ARRAY),
+        .semantics = 1,
+        .policy = COMMAND_FAN_OUT_BY_KEY,
+        .merge = COMMAND_MERGE_ARRAY,
         .id = COMMAND_ID_TS_MADD,
         .keys = {.first = 1, .last = -1, .step = 3, .access = "RW insert"},
         GROWS,

@@ -82,7 +82,9 @@ static void add_hit(struct judging *j, const struct search_result *result, struc
     if (search_request_sorts_twice(r)) {
         search_append_order(&j->order, r, values, result->distance);
     }
-    struct search_hit hit = {bytes_of(j->name.data, rank_bytes), buf_bytes(&j->order), result->key};
+    struct search_hit hit = {bytes_of(j->name.data, rank_bytes),
+                             buf_bytes(&j->order),
+                             .key = result->key};
     if (r->has_content) {
         hit.pairs = search_append_content(&j->content, r, result, j->hits.bytes, j->bytes_max);
         hit.content = buf_bytes(&j->content);
@@ -125,7 +127,9 @@ bool search_judge_pending(struct write_set *changes,
     for (struct decoder d = decoder_of(buf_bytes(&j.keys)); d.rest.size > 0 && spend(&j, 0);) {
         judge(&j, decode_sized(&d));
     }
-    search_pending_append(out, &(struct search_pending){schema->id, buf_bytes(&j.keys), j.total});
+    search_pending_append(
+        out,
+        &(struct search_pending){schema->id, buf_bytes(&j.keys), .total = j.total});
     omap_each(item, &j.hits) {
         buf_append_bytes(out, blob_bytes(item.value));
     }

@@ -154,8 +154,8 @@ TEST(select_ranges)
     "$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$5\r\n7.4.7\r\n$5\r\nproto\r\n:" resp         \
     "\r\n$2\r\nid\r\n:7\r\n$4\r\nmode\r\n$10\r\nstandalone\r\n$4\r\nrole\r\n$6\r\nmaster\r\n$"     \
     "7\r\n"                                                                                        \
-    "modules\r\n*3\r\n" MODULE(map, "6", "ReJSON") MODULE(map, "2", "bf")                          \
-        MODULE(map, "6", "search")
+    "modules\r\n*4\r\n" MODULE(map, "6", "ReJSON") MODULE(map, "2", "bf")                          \
+        MODULE(map, "6", "search") MODULE(map, "10", "timeseries")
 #define WRONGPASS "-WRONGPASS invalid username-password pair or user is disabled.\r\n"
 
 TEST(hello_and_auth)

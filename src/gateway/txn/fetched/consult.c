@@ -9,6 +9,7 @@
 #include "base/codec.h"
 #include "base/env/shares.h"
 #include "base/units.h"
+#include "command/events.h"
 #include "gateway/router/reply_kind.h"
 #include "gateway/routine/routine.h"
 #include "gateway/txn/fetched/large.h"

@@ -191,9 +191,12 @@ static double resolve(enum ts_policy policy, double old, double new)
         return new > old ? new : old;
     case TS_POLICY_SUM:
         return old + new;
-    default:
-        return old;
+    case TS_POLICY_BLOCK:
+    case TS_POLICY_FIRST:
+    case TS_POLICY_COUNT:
+        break;
     }
+    return old;
 }
 
 static enum ts_outcome insert(struct timeseries *s, struct ts_sample sample, enum ts_policy policy)
