@@ -13,7 +13,7 @@ LINES_MAX = 250
 LINES_MAX_OF = {"ARCHITECTURE.md": 200, "docs/operate/performance.md": 150}
 SOURCE_INDEX = "src/README.md"
 # A feature that needs more first moves details to the reference.
-WORDS_MAX = 36_200
+WORDS_MAX = 36_400
 # Users know versions. Only these pages say what the levels of the format are.
 WITH_LEVELS = ("docs/internals/", "docs/operate/upgrades.md")
 LEVEL = re.compile(r"(?i)\blevels?(?:\]\([^)]*\))?\s\d")

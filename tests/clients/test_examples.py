@@ -5,6 +5,7 @@ import os
 import subprocess
 from collections import Counter
 from contextlib import ExitStack
+from xml.etree import ElementTree
 
 import redis
 from harness import GROUPS, TEST_SECONDS, run
@@ -106,4 +107,40 @@ def test_they_outlast_their_node(cluster):
         check_devices(r, reporter, watcher)
 
 
-run([test_they_outlast_their_node])
+def test_sensors_outlast_their_node(cluster):
+    r = redis.Redis(port=cluster.nodes[-1].port, decode_responses=True)
+    with ExitStack() as stack:
+        simulator = start(stack, cluster.nodes, "sensors.py", "simulate", "6")
+        wait_until(lambda: r.exists("celsius:999"), TEST_SECONDS, "the sensors exist")
+        wait_until(lambda: r.ts().get("celsius:0"), TEST_SECONDS, "the first reading")
+        cluster.nodes[0].kill()
+        check(simulator.poll() is None, "the node was killed amid the simulation")
+        finish(simulator)
+        plot = ElementTree.fromstring(finish(start(stack, cluster.nodes, "sensors.py", "plot")))
+    matches = r.ts().mrange("-", "+", ["kind=(reading,hourly)"])
+    series = {key: samples for match in matches for key, (_, samples) in match.items()}
+    for sensor in range(1000):
+        values = [value for _, value in series[f"celsius:{sensor}"]]
+        hourly = series[f"celsius:{sensor}:hourly"]
+        check_eq(len(values), 6 * 12 + 1, "the readings of a sensor")
+        wanted = [sum(values[at : at + 12]) / 12 for at in range(0, 6 * 12, 12)]
+        errors = [abs(mean - value) for mean, (_, value) in zip(wanted, hourly, strict=True)]
+        check(max(errors) < 1e-9, f"the hourly means: {hourly}")
+    lines = [line.get("points").split() for line in plot.iterfind("{*}polyline")]
+    check_eq([len(points) for points in lines], [6] * 4, "the points of each site")
+
+
+def test_notes(cluster):
+    def notes(*words, rows=()):
+        with ExitStack() as stack:
+            program = start(stack, cluster.nodes, "notes.py", *words)
+            type_in(program, rows)
+            return finish(program)
+
+    roast, water = "Roast the coffee beans", "Water the tomatoes"
+    notes("add", rows=[("anna", 1, roast), ("anna", 2, water), ("ben", 1, "Roasting a duck")])
+    check_eq(notes("find", "anna", "roasted"), f"note:anna:1 {roast}\n", "by a word")
+    check_eq(notes("like", "anna", "tomato soup"), f"note:anna:2 {water}\n", "by likeness")
+
+
+run([test_they_outlast_their_node, test_sensors_outlast_their_node, test_notes])

@@ -130,8 +130,8 @@ def manual_failures():
         got = [line for line in said if line.startswith(f"FAIL docs/{name}")]
         if len(got) != (wanted is not None) or (wanted and wanted not in got[0]):
             yield f"{name}: got {got}, wanted {wanted}"
-    if "at most 36200" not in tidy(TREE | {"docs/README.md": "a\n" * 36_201}).stdout:
-        yield "the manual may have no more than 36,200 words"
+    if "at most 36400" not in tidy(TREE | {"docs/README.md": "a\n" * 36_401}).stdout:
+        yield "the manual may have no more than 36,400 words"
     said = tidy(TREE | OVERVIEWS).stdout.splitlines()
     if [line.partition(": ")[2] for line in said if line.startswith("FAIL")] != OF_OVERVIEWS:
         yield f"the overviews get {said}"
