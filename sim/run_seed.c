@@ -146,7 +146,10 @@ static void run_init(struct run *r)
     documents_init(&r->documents, &r->workload, plan_has(plan, WITH(DOCUMENTS)));
     filters_init(&r->filters, &r->workload, plan_has(plan, WITH(FILTERS)));
     searchers_init(&r->searchers, &r->workload, &plan->searchers);
-    series_clients_init(&r->series, &r->workload, plan_has(plan, WITH(SERIES)));
+    series_clients_init(&r->series,
+                        &r->workload,
+                        plan_has(plan, WITH(NETWORK)) ? &r->faults : NULL,
+                        plan_has(plan, WITH(SERIES)));
     droppers_init(&r->droppers, &r->workload, &r->faults, &r->admin, &plan->droppers);
     cache_init(&r->cache, &r->workload, &plan->cache);
     feed_clients_init(&r->feed, &r->workload, &plan->feed);

@@ -1,7 +1,10 @@
 #include "sim/clients/series/series.h"
 
+#include <stdio.h>
+
 #include "base/level.h"
 #include "base/mem.h"
+#include "model/data/slot.h"
 #include "sim/clients/values.h"
 
 #define PURPOSE_SERIES 0x736572696573u
@@ -9,6 +12,10 @@
 #define PATIENCE_US (12 * SECOND_US)
 #define SAMPLES_MAX 1500u /* All of them must fit into the smallest buffers. */
 #define FINAL_FAMILIES 5u
+#define NAME_BYTES 32u
+/* Other nodes take over from a courier after a second. */
+#define CUT_US_MIN (1200 * MS_US)
+#define CUT_US_MAX (2500 * MS_US)
 
 static void fire_write(void *owner, void *item, uint64_t tag);
 static void fire_read(void *owner, void *item, uint64_t tag);
@@ -41,7 +48,7 @@ static bool may_ask(struct series_clients *s,
         act_later(s, fire);
         return false;
     }
-    if (prng_chance(&s->prng, 100)) {
+    if (prng_chance(&s->prng, 100) && network->world->now_us >= s->cut_until_us) {
         asker_hang_up(a);
         a->node = draw(s, network->machine_count);
     }
@@ -111,6 +118,47 @@ static unsigned bit_of(const struct series_batch *b, unsigned command)
     return series_is_write(&b->commands[command]) ? bit : 0;
 }
 
+static uint32_t leader_of(const struct watch *w, unsigned family, enum series_member member)
+{
+    char key[NAME_BYTES];
+    (void)snprintf(key, sizeof key, SERIES_KEY, family, member);
+    return watch_leader(w, w->slots.owners[slot_of_key(bytes_of_text(key))]);
+}
+
+/* Holds a courier up between its peek and its delivery, so that its parcel comes after newer ones.
+ */
+static void cut_courier(struct series_clients *s, unsigned family)
+{
+    const struct sim_network *n = s->faults->network;
+    uint32_t from = leader_of(s->faults->watch, family, SERIES_SOURCE);
+    uint32_t to = leader_of(s->faults->watch, family, SERIES_FINE);
+    if (from == to || from == WATCH_NOBODY || to == WATCH_NOBODY) {
+        return;
+    }
+    uint64_t us = prng_between(&s->prng, CUT_US_MIN, CUT_US_MAX);
+    links_cut_between(&s->faults->links, from, to, us);
+    s->cut_until_us = n->world->now_us + us;
+    asker_hang_up(&s->writer);
+    for (unsigned i = 0; i < 2 && (s->writer.node == from || s->writer.node == to); i++) {
+        s->writer.node = (s->writer.node + 1) % n->machine_count;
+    }
+}
+
+/* The writer stays with one family while the courier of that is held up. */
+static unsigned pick_family(struct series_clients *s)
+{
+    uint64_t now_us = s->writer.workload->world->now_us;
+    if (now_us < s->cut_until_us) {
+        return s->written[0];
+    }
+    if (s->faults != NULL && s->faults->is_on && now_us > s->cut_until_us + SECOND_US &&
+        prng_chance(&s->prng, 50)) {
+        cut_courier(s, s->written[0]);
+        return s->written[0];
+    }
+    return s->written[draw(s, SERIES_WRITTEN)];
+}
+
 static void fire_write(void *owner, void *item, uint64_t tag)
 {
     struct series_clients *s = owner;
@@ -122,7 +170,7 @@ static void fire_write(void *owner, void *item, uint64_t tag)
     if (!may_ask(s, &s->writer, fire_write)) {
         return;
     }
-    struct series_family *f = &s->families[s->written[draw(s, SERIES_WRITTEN)]];
+    struct series_family *f = &s->families[pick_family(s)];
     series_draw_writes(b, &s->prng, f);
     s->base = f->count - 1;
     for (unsigned i = 0; i < b->count; i++) {
@@ -267,9 +315,13 @@ static void on_read(void *owner, enum fate fate, struct bytes replies)
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
 
-void series_clients_init(struct series_clients *s, struct workload *workload, bool is_on)
+void series_clients_init(struct series_clients *s,
+                         struct workload *workload,
+                         struct faults *faults,
+                         bool is_on)
 {
     *s = (struct series_clients){.is_on = is_on,
+                                 .faults = faults,
                                  .prng = world_prng(workload->world, PURPOSE_SERIES)};
     asker_init(&s->writer, workload, prng_next(&s->prng), on_written, s);
     asker_init(&s->reader, workload, prng_next(&s->prng), on_read, s);

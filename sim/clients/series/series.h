@@ -19,6 +19,8 @@ struct series_clients {
     uint64_t paged;       /* series that had pages there */
     /* private */
     bool is_on;
+    struct faults *faults; /* NULL unless it may cut links */
+    uint64_t cut_until_us;
     struct prng prng;
     struct series_family *families; /* by name */
     unsigned count;
@@ -33,7 +35,10 @@ struct series_clients {
     unsigned final_next;
 };
 
-void series_clients_init(struct series_clients *s, struct workload *workload, bool is_on);
+void series_clients_init(struct series_clients *s,
+                         struct workload *workload,
+                         struct faults *faults,
+                         bool is_on);
 void series_clients_deinit(struct series_clients *s);
 void series_clients_start(struct series_clients *s);
 void series_clients_stop(struct series_clients *s);
