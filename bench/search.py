@@ -48,7 +48,9 @@ GOALS = [
 
 class Connection:
     def __init__(self, system: System) -> None:
-        self.file = socket.create_connection(("127.0.0.1", system.servers[0].port)).makefile("rwb")
+        link = socket.create_connection(("127.0.0.1", system.servers[0].port))
+        link.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self.file = link.makefile("rwb")
 
     def send(self, *words: object) -> None:
         parts = [word if isinstance(word, bytes) else str(word).encode() for word in words]
@@ -61,7 +63,7 @@ class Connection:
         if line.startswith(b"*"):
             return [self.take() for _ in range(int(line[1:]))]
         if line.startswith(b"$"):
-            return self.file.read(int(line[1:]) + 2)[:-2]
+            return None if line.startswith(b"$-") else self.file.read(int(line[1:]) + 2)[:-2]
         if line[:1] not in (b"+", b":"):
             raise RuntimeError(f"the reply is {line!r}")
         return line[1:-2]

@@ -78,6 +78,22 @@ static bool passes(const struct ts_query *q, struct ts_sample sample)
     return has_time && !(sample.value < q->value_min) && !(sample.value > q->value_max);
 }
 
+static void take_chunk(struct ranging *r, const struct ts_sample *samples, size_t count)
+{
+    const struct ts_query *q = r->q;
+    bool is_filtered = q->time_count > 0 || q->value_min > -HUGE_VAL || q->value_max < HUGE_VAL;
+    if (!is_filtered && r->aggregate.count > 0 && is_within(r->bucket, samples[count - 1].time)) {
+        ts_aggregate_add_all(&r->aggregate, q->bucketing.aggregator, samples, count);
+        r->previous = samples[count - 1].value;
+        return;
+    }
+    for (const struct ts_sample *it = samples; it < samples + count; it++) {
+        if (passes(q, *it)) {
+            (q->bucketing.duration > 0 ? aggregate : emit)(r, *it);
+        }
+    }
+}
+
 static struct ts_span span_of(const struct ts_query *q, const struct timeseries *s)
 {
     struct ts_span listed = {q->time_count > 0 ? TS_TIME_MAX : 0,
@@ -95,13 +111,7 @@ static void walk(struct ranging *r, struct timeseries *s)
     struct ts_cursor c;
     ts_cursor_begin(&c, s, span_of(q, s), r->is_reverse ? TREE_BACKWARD : TREE_FORWARD);
     while (r->left > 0 && ts_cursor_next(&c) && pages_spend(r->work, c.count * q->time_count)) {
-        for (const struct ts_sample *it = c.samples; it < c.samples + c.count; it++) {
-            if (passes(q, *it) && q->bucketing.duration > 0) {
-                aggregate(r, *it);
-            } else if (q->bucketing.duration == 0 && passes(q, *it)) {
-                emit(r, *it);
-            }
-        }
+        take_chunk(r, c.samples, c.count);
         pages_afford(r->work, r->out->size);
     }
     if (r->aggregate.count > 0) {

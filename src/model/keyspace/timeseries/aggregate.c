@@ -24,6 +24,19 @@ struct ts_span ts_bucket_of(const struct ts_bucketing *b, uint64_t time)
                             MIN(time + (b->duration - 1 - passed), TS_TIME_MAX)};
 }
 
+/* A copy can stay in registers, which the aggregate cannot, as the samples might overlap it. */
+void ts_aggregate_add_all(struct ts_aggregate *a,
+                          enum ts_aggregator kind,
+                          const struct ts_sample *samples,
+                          size_t count)
+{
+    struct ts_aggregate copy = *a;
+    for (size_t i = 0; i < count; i++) {
+        ts_aggregate_add(&copy, kind, samples[i].value);
+    }
+    *a = copy;
+}
+
 /* This is rounded as in Redis, so that dashboards show the same digits. It is never negative. */
 static double variance(const struct ts_aggregate *a, bool is_of_sample)
 {

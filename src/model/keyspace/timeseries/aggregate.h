@@ -45,6 +45,10 @@ struct ts_span {
 
 /* Returns the bucket of a time. The first one is cut off at 0, and the last at TS_TIME_MAX. */
 struct ts_span ts_bucket_of(const struct ts_bucketing *b, uint64_t time);
+void ts_aggregate_add_all(struct ts_aggregate *a,
+                          enum ts_aggregator kind,
+                          const struct ts_sample *samples,
+                          size_t count);
 /* The aggregate must not be empty. */
 double ts_aggregate_value(const struct ts_aggregate *a, enum ts_aggregator kind);
 

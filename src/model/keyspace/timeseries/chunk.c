@@ -9,6 +9,8 @@
 #define TAG_RAW 110u    /* plus how many of the value's high bytes follow */
 /* A double has every integer below this exactly. */
 #define NUMBER_END 0x1p53
+/* A whole chunk of shorter steps cannot make a time wrap around. */
+#define STEP_SHORT_END (TS_TIME_MAX / TS_CHUNK_SAMPLES_MAX)
 #define NAN_BITS UINT64_C(0x7ff8000000000000)
 
 static const double powers_of_ten[TS_SCALE_MAX + 1] = {1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6};
@@ -146,7 +148,30 @@ static double take_value(struct decoder *d, struct ts_context *x, unsigned tag)
         change = take_varint(d);
     }
     x->number = (int64_t)((uint64_t)x->number + unzigzag(change));
-    return x->scale == 0 ? (double)x->number : (double)x->number / powers_of_ten[x->scale];
+    return (double)x->number / powers_of_ten[x->scale];
+}
+
+/* Takes the samples that are only a tag, as most are. The step must be below STEP_SHORT_END. */
+static size_t take_plain(struct decoder *d,
+                         struct ts_context *x,
+                         struct ts_sample *out,
+                         size_t most)
+{
+    const uint8_t *tags = d->rest.data;
+    double divisor = powers_of_ten[x->scale];
+    uint64_t number = (uint64_t)x->number;
+    uint64_t time = x->time;
+    uint64_t step = x->step;
+    size_t count = 0;
+    for (most = MIN(most, d->rest.size); count < most && tags[count] < TAG_SCALED; count++) {
+        number += unzigzag(tags[count]);
+        time += step;
+        out[count] = (struct ts_sample){time, (double)(int64_t)number / divisor};
+    }
+    x->number = (int64_t)number;
+    x->time = time;
+    d->rest = bytes_from(d->rest, count);
+    return count;
 }
 
 size_t ts_chunk_decode(uint64_t first,
@@ -158,13 +183,16 @@ size_t ts_chunk_decode(uint64_t first,
     struct ts_context x = {.time = first};
     size_t count = 0;
     bool is_sound = first <= TS_TIME_MAX && bytes.size <= TS_CHUNK_BYTES_MAX;
-    for (; is_sound && d.rest.size > 0 && count < TS_CHUNK_SAMPLES_MAX; count++) {
+    for (; is_sound && d.rest.size > 0 && count < TS_CHUNK_SAMPLES_MAX;) {
         unsigned tag = decode_u8(&d);
         x.step += (tag & TAG_NEW_STEP) != 0 ? unzigzag(take_varint(&d)) : 0;
         is_sound = (x.step == 0) == (count == 0) && x.step <= TS_TIME_MAX - x.time;
         x.time += x.step;
-        out[count] = (struct ts_sample){x.time, take_value(&d, &x, tag & ~TAG_NEW_STEP)};
-        is_sound = is_sound && !d.has_failed;
+        out[count++] = (struct ts_sample){x.time, take_value(&d, &x, tag & ~TAG_NEW_STEP)};
+        if (x.step > 0 && x.step < STEP_SHORT_END && is_sound) {
+            count += take_plain(&d, &x, out + count, TS_CHUNK_SAMPLES_MAX - count);
+        }
+        is_sound = is_sound && !d.has_failed && x.time <= TS_TIME_MAX;
     }
     *out_context = x;
     return is_sound && d.rest.size == 0 ? count : 0;

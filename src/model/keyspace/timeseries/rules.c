@@ -63,9 +63,7 @@ static struct ts_aggregate aggregate(struct timeseries *s,
     struct ts_cursor c;
     ts_cursor_begin(&c, s, bucket, TREE_FORWARD);
     while (ts_cursor_next(&c)) {
-        for (size_t i = 0; i < c.count; i++) {
-            ts_aggregate_add(&a, r->bucketing.aggregator, c.samples[i].value);
-        }
+        ts_aggregate_add_all(&a, r->bucketing.aggregator, c.samples, c.count);
     }
     return a;
 }

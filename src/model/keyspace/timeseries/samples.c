@@ -5,7 +5,7 @@
 #include "model/keyspace/timeseries/internal.h"
 
 /* Decoding or encoding one sample takes about this much work. */
-#define WORK_SAMPLE 6u
+#define WORK_SAMPLE 4u
 
 struct unpacked {
     uint64_t rank;
