@@ -134,6 +134,8 @@
 #define LIMIT_SERIES_MADD_KEYS 65536u
 /* Limits the arguments of a query of time series. */
 #define LIMIT_SERIES_QUERY_BYTES (128u * KIB)
+/* Limits the values that the filters of such a query ask for. */
+#define LIMIT_SERIES_FILTER_VALUES 4000u
 /* Limits the samples in the reply to such a query. */
 #define LIMIT_SERIES_REPLY_SAMPLES 1048576u
 /* Limits the text of a score or another floating-point number. */

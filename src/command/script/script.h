@@ -113,6 +113,13 @@ struct script_runner {
                     struct bytes brief,
                     struct buf *out);
     struct bytes rights; /* of the user of the running command, for consult */
+    /*
+     * At a gateway, a read may store what it has learned from other keys (SERIES-2), and then says
+     * so. If a group refuses that, as with a full disk, the next attempt does without it.
+     */
+    bool may_catch_up;
+    bool has_caught_up;
+    bool is_catch_up_refused;
     /* Is asked wherever Redis would answer OOM above maxmemory. It may be NULL. */
     bool (*is_out_of_memory)(struct script_runner *r, const struct command_call *call);
     /*

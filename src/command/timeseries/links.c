@@ -1,6 +1,8 @@
 /* The commands that create and delete rules, and those with which a courier moves their buckets. */
 #include "command/timeseries/links.h"
 
+#include "command/script/script.h"
+
 /* A peek gives each further rule only one change once it has so many bytes. */
 #define PEEK_BYTES (4u * MIB)
 
@@ -125,6 +127,32 @@ const struct ts_parcel *ts_inflow_open(struct ts_inflow *inflow,
 void ts_inflow_close(struct ts_inflow *inflow)
 {
     buf_deinit(&inflow->bytes);
+}
+
+void ts_open_caught_up(struct ts_handle *h, struct command_call *call, struct bytes key)
+{
+    struct ts_inflow inflow;
+    struct timeseries *s = &h->series;
+    ts_handle_open(h, call, key);
+    if (s->source_id == 0 || call->runner == NULL || !call->runner->may_catch_up) {
+        return;
+    }
+    const struct ts_parcel *parcel = ts_inflow_open(&inflow, call, s);
+    bool has_news =
+        parcel != NULL && ts_parcel_last(parcel) > s->delivered && ts_deliver(s, parcel);
+    ts_inflow_close(&inflow);
+    if (has_news) {
+        ts_seal(s);
+    }
+    if (has_news && ts_is_good(s)) {
+        struct command_call uncounted = *call;
+        uncounted.lookups = NULL;
+        reached("series: a read stores the buckets that it shows");
+        call->runner->has_caught_up = true;
+        tree_save(&h->tree);
+        ts_handle_close(h);
+        ts_handle_open(h, &uncounted, key);
+    }
 }
 
 /* All destinations are asked for, even if one is not cached, so that they are fetched together. */
@@ -289,7 +317,7 @@ static enum command_result deliver_run(struct command_call *call)
         }
         put_u64_le(receipt, parcel.id);
         put_u64_le(receipt + sizeof parcel.id,
-                   ts_deliver(&h->series, &parcel) ? ts_parcel_serial(&parcel) : TS_RECEIPT_VOID);
+                   ts_deliver(&h->series, &parcel) ? ts_parcel_last(&parcel) : TS_RECEIPT_VOID);
         resp_write_bulk(call->reply, bytes_of(receipt, sizeof receipt));
     }
     return ts_batch_finish(&b, NULL);

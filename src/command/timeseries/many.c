@@ -51,8 +51,8 @@ const struct command command_table_timeseries_many[] = {
     },
     {
         /*
-         * TSREAD query <key inflow> ... has a finding for each key. An inflow is empty, or the id
-         * of a rule followed by what TSPEEK has found for it.
+         * TSREAD query <key inflow> ... has a finding for each key. An inflow is empty, or the two
+         * numbers of an earlier finding, followed by what TSPEEK has found for it.
          */
         TS_COMMAND("tsread", "Run a query by labels on some of its candidates"),
         TS_ON_GROUP(READ),
@@ -74,21 +74,38 @@ struct judging {
     const char *error;
 };
 
-static void read_samples(struct judging *j, struct timeseries *s, struct bytes given)
+/*
+ * Returns false if the source must be peeked at. The open bucket of a parcel belongs to the
+ * destination as it was then, so later deliveries outdate it.
+ */
+static bool take_given(const struct ts_query *q,
+                       const struct timeseries *s,
+                       struct bytes given,
+                       struct ts_parcel *room,
+                       const struct ts_parcel **out_parcel)
 {
     struct decoder d = decoder_of(given);
+    if (decode_u64(&d) != s->source_id) {
+        return false;
+    }
+    uint64_t before = decode_u64(&d); /* A source that was replaced by its copy may be behind it. */
+    *out_parcel = ts_parcel_read(decode_sized(&d), room) ? room : NULL;
+    return *out_parcel == NULL || !q->is_latest || s->delivered <= MAX(room->serial, before);
+}
+
+static void read_samples(struct judging *j, struct timeseries *s, struct bytes given)
+{
     struct ts_inflow inflow = {.bytes = buf_empty(BUF_UNBOUNDED)};
     const struct ts_parcel *parcel = NULL;
     if (j->call->view->spans_groups) {
         parcel = ts_inflow_open(&inflow, j->call, s);
-    } else if (s->source_id != 0 && decode_u64(&d) != s->source_id) {
+    } else if (s->source_id != 0 && !take_given(&j->query, s, given, &inflow.parcel, &parcel)) {
         buf_clear(&j->finding, SIZE_MAX);
         buf_append_u8(&j->finding, TS_FINDING_NEEDS_SOURCE);
         buf_append_u64(&j->finding, s->source_id);
+        buf_append_u64(&j->finding, s->delivered);
         buf_append_bytes(&j->finding, ts_source_of(s));
         return;
-    } else if (s->source_id != 0 && ts_parcel_read(decode_sized(&d), &inflow.parcel)) {
-        parcel = &inflow.parcel;
     }
     j->error = ts_query_run(&j->query, s, parcel, &j->finding) ? NULL : TS_TOO_MANY_SAMPLES;
     ts_inflow_close(&inflow);
@@ -100,7 +117,7 @@ static bool judge(struct judging *j, struct bytes key, struct bytes inflow)
     const struct ts_query *q = &j->query;
     struct ts_handle h;
     buf_clear(&j->finding, SIZE_MAX);
-    ts_handle_open(&h, j->call, key);
+    (q->form != TS_FORM_BY_LABELS ? ts_open_caught_up : ts_handle_open)(&h, j->call, key);
     struct blob *labels = blob_copy(ts_labels(&h.series));
     if (pages_spend(&h.tree.pages, WORK_PAGE) &&
         ts_labels_match(q, blob_bytes(labels), &h.tree.pages)) {

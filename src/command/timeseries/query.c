@@ -5,8 +5,7 @@
 #include "command/types/number.h"
 
 /* Each value that a filter asks for may take two clauses in the search of the index. */
-#define WANTED_VALUES_MAX 4000u
-_Static_assert(2 * WANTED_VALUES_MAX < LIMIT_QUERY_CLAUSES, "the search has room for all");
+_Static_assert(2 * LIMIT_SERIES_FILTER_VALUES < LIMIT_QUERY_CLAUSES, "the search has room for all");
 
 enum option {
     OPTION_LATEST,
@@ -188,7 +187,7 @@ static const char *check_filters(const struct ts_query *q)
             wanted++;
         }
     }
-    if (wanted > WANTED_VALUES_MAX) {
+    if (wanted > LIMIT_SERIES_FILTER_VALUES) {
         return TS_ERROR("the filters of a query may ask for at most 4000 values");
     }
     return wanted > 0 ? NULL : TS_ERROR("please provide at least one matcher");

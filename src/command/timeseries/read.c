@@ -77,7 +77,7 @@ static enum command_result query_run(struct command_call *call)
     if (error != NULL) {
         return command_fail(call, error);
     }
-    ts_handle_open(&h, call, call->args[1]);
+    ts_open_caught_up(&h, call, call->args[1]);
     error = h.series.source_id != 0 && !call->view->spans_groups ? COMMAND_ASKS_FOR_GATEWAY
                                                                  : ts_require(&h);
     if (error != NULL) {
@@ -156,7 +156,7 @@ static enum command_result info_run(struct command_call *call)
     if (call->arg_count > 2) {
         return command_fail(call, TS_ERROR("TS.INFO shows no chunks; leave out DEBUG"));
     }
-    ts_handle_open(&h, call, call->args[1]);
+    ts_open_caught_up(&h, call, call->args[1]);
     const char *error = (s->source_id != 0 || s->rule_count > 0) && !call->view->spans_groups
                             ? COMMAND_ASKS_FOR_GATEWAY
                             : ts_require(&h);

@@ -61,18 +61,6 @@ static bool take_receipt(struct routine *routine,
     return true;
 }
 
-static bool take_nothing(struct routine *routine,
-                         const struct key_request *e,
-                         struct bytes answer,
-                         void *ctx)
-{
-    (void)routine;
-    (void)e;
-    (void)answer;
-    (void)ctx;
-    return true;
-}
-
 /* Runs the requests and clears them. The sources of those that fail are watched. */
 static void step(struct routine *routine,
                  struct moving *m,
@@ -129,7 +117,7 @@ static void move_some(struct routine *routine, struct omap *sources, bool only_a
                           .take = take_parcels},
          &m.peeks);
     step(routine, &m, (struct scatter){COMMAND_ID_TS_DELIVER, .take = take_receipt}, &m.deliveries);
-    step(routine, &m, (struct scatter){COMMAND_ID_TS_RECEIVE, .take = take_nothing}, &m.receipts);
+    step(routine, &m, (struct scatter){COMMAND_ID_TS_RECEIVE, .take = NULL}, &m.receipts);
     buf_deinit(&m.name);
 }
 
@@ -139,7 +127,7 @@ static void deliver_rescued(struct routine *routine, const struct omap *parcels,
     struct scatter scatter = {COMMAND_ID_TS_DELIVER,
                               database,
                               .keys_max = COMMAND_KEYS_MAX,
-                              .take = take_nothing,
+
                               .goes_on = true};
     struct buf requests = buf_empty(BUF_UNBOUNDED);
     struct ts_parcel parcel;

@@ -18,7 +18,7 @@ struct scatter {
     uint8_t database;
     struct bytes head; /* is left out if it is empty */
     size_t keys_max;   /* of one command */
-    /* Gets the answer to each request. False ends the scatter, and needs an error reply. */
+    /* If it is set, it gets each answer. False ends the scatter, and needs an error reply. */
     bool (*take)(struct routine *routine,
                  const struct key_request *e,
                  struct bytes answer,

@@ -1,7 +1,7 @@
 /*
  * This file carries out the queries by labels. A destination takes two more steps: its source is
  * peeked at, and it is then read again with that parcel. So it has every bucket that was closed
- * before the query, whether that has moved meanwhile or not (SERIES-2).
+ * before the query, even if the delivery in between is refused (SERIES-2).
  */
 #include "command/keys/scan.h"
 #include "command/timeseries/many.h"
@@ -19,6 +19,7 @@ struct querying {
     struct ts_findings findings;
     struct buf reads; /* requests for TSREAD */
     struct buf peeks; /* requests for TSPEEK, whose subjects are the destinations */
+    struct buf deliveries;
     struct buf scratch;
 };
 
@@ -96,8 +97,8 @@ static bool take_finding(struct routine *routine,
     struct decoder d = decoder_of(finding);
     if (finding.size > 0 && decode_u8(&d) == TS_FINDING_NEEDS_SOURCE) {
         reached("series: a query by labels meets a destination");
-        struct bytes id = decode_bytes(&d, sizeof(uint64_t));
-        key_requests_add(&q->peeks, d.rest, id, blob_bytes(e->key));
+        struct bytes rule = decode_bytes(&d, 2 * sizeof(uint64_t));
+        key_requests_add(&q->peeks, d.rest, rule, blob_bytes(e->key));
         return true;
     }
     const char *error = ts_findings_add(&q->findings, blob_bytes(e->key), finding);
@@ -110,7 +111,13 @@ static bool take_parcel(struct routine *routine,
                         void *ctx)
 {
     struct querying *q = ctx;
+    struct decoder d = decoder_of(parcels);
+    struct bytes bytes = decode_sized(&d);
+    struct ts_parcel parcel;
     (void)routine;
+    if (ts_parcel_read(bytes, &parcel) && parcel.changes.size > 0) {
+        key_requests_add(&q->deliveries, parcel.destination, bytes, (struct bytes){0});
+    }
     buf_clear(&q->scratch, SIZE_MAX);
     buf_append_bytes(&q->scratch, blob_bytes(e->argument));
     buf_append_bytes(&q->scratch, parcels);
@@ -118,7 +125,7 @@ static bool take_parcel(struct routine *routine,
     return true;
 }
 
-/* It takes a further round only if a rule has been replaced meanwhile. */
+/* It takes a further round if a rule has been replaced meanwhile, or an open bucket closed. */
 static bool read_all(struct routine *routine, struct querying *q)
 {
     struct buf args = buf_empty(BUF_UNBOUNDED);
@@ -132,6 +139,10 @@ static bool read_all(struct routine *routine, struct querying *q)
     peek.id = COMMAND_ID_TS_PEEK;
     peek.head = bytes_of(all, sizeof all);
     peek.take = take_parcel;
+    struct scatter deliver = {COMMAND_ID_TS_DELIVER,
+                              routine->database,
+                              .keys_max = RANGE_KEYS_MAX,
+                              .goes_on = true};
     bool is_good = true;
     for (unsigned round = 0; is_good && q->reads.size > 0; round++) {
         is_good =
@@ -139,6 +150,8 @@ static bool read_all(struct routine *routine, struct querying *q)
         key_requests_clear(&q->reads);
         is_good = is_good && scatter_run(routine, &peek, &q->peeks);
         key_requests_clear(&q->peeks);
+        is_good = is_good && scatter_run(routine, &deliver, &q->deliveries);
+        key_requests_clear(&q->deliveries);
     }
     buf_deinit(&args);
     return is_good;
@@ -151,7 +164,7 @@ static void answer(struct routine *routine, struct querying *q, const struct oma
                                        routine->command,
                                        buf_bytes(&routine->rights),
                                        .bytes_max = search_answer_bytes_max(routine->all->env)};
-    q->reads = q->peeks = q->scratch = buf_empty(BUF_UNBOUNDED);
+    q->reads = q->peeks = q->deliveries = q->scratch = buf_empty(BUF_UNBOUNDED);
     omap_each(item, keys) {
         if (view_spend(&routine->view, WORK_SEEK)) {
             key_requests_add(&q->reads, item.key, (struct bytes){0}, (struct bytes){0});

@@ -120,7 +120,8 @@ static bool take_answers(struct routine *routine, size_t index, const struct cal
         is_good = (resp_value_read(&rest, &answer) == STATUS_OK ||
                    routine_fail(routine, "ERR the answer of a group makes no sense")) &&
                   view_spend(&routine->view, WORK_SEEK + answer.text.size) &&
-                  l->scatter->take(routine, requests[i], answer.text, l->scatter->ctx);
+                  (l->scatter->take == NULL ||
+                   l->scatter->take(routine, requests[i], answer.text, l->scatter->ctx));
     }
     return is_good;
 }

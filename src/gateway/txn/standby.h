@@ -4,6 +4,7 @@
 
 #include "gateway/txn/txn.h"
 
+bool txn_is_on_standby(const struct txn_manager *m);
 /* Returns true if this is such a read, and the router would ask for it in several steps. */
 bool txn_reads_standby(const struct txn_manager *m, const struct command *command);
 

@@ -421,6 +421,18 @@ def test_rules_reach_all_groups_before_the_next_read():
         check_eq(whole(clients[2], key), [(at, at) for at in range(1, 16)], key)
 
 
+def test_no_command_overlooks_a_bucket_that_was_shown():
+    reads = "TS.RANGE d - +", "TS.GET d", "TS.INFO d", "TS.MRANGE - + FILTER k=d"
+    for groups in 1, 16:
+        with shared_cluster(groups).nodes[0].client() as client:
+            for read in reads * 3:
+                send(client, ["DEL a d", "TS.CREATE a", "TS.CREATE d LABELS k d"])
+                send(client, ["TS.CREATERULE a d AGGREGATION sum 10"])
+                calls = "TS.MADD a 1 1 a 11 2 a 21 3", read, "TS.DEL d - +", "TS.RANGE d - +"
+                replies = client.pipeline([call.split() for call in calls])
+                check_eq(replies[2:], [2, []], f"what TS.DEL finds behind {read}")
+
+
 def test_a_removed_source_delivers_its_queue():
     with shared_cluster().nodes[0].client() as client:
         for removal in "DEL source", "SET source x", "RENAME source other":

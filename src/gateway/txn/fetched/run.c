@@ -23,6 +23,7 @@
 #include "base/protocol/resp_writer.h"
 #include "command/events.h"
 #include "gateway/txn/fetched/large.h"
+#include "gateway/txn/standby.h"
 #include "gateway/txn/vote/window.h"
 #include "model/keyspace/budget.h"
 
@@ -407,6 +408,9 @@ void txn_gateway_run_once(struct txn *t)
         .scripts = o->scripts,
         .run = run_for_script,
         .consult = txn_consult,
+        .may_catch_up =
+            !f->runner.is_catch_up_refused && !t->stale.is_on && !txn_is_on_standby(t->m),
+        .is_catch_up_refused = f->runner.is_catch_up_refused,
         .is_out_of_memory = is_out_of_memory,
         .time_limit_ms = t->plan.has_script ? txn_choose_script_time(t) : 0,
         .granted_us = t->run != NULL ? t->run->granted_us : 0,

@@ -46,6 +46,13 @@ static bool tells_scripts(struct txn *t, const struct call *refused)
     return is_news;
 }
 
+static bool drops_catch_up(struct txn *t, const struct call *refused)
+{
+    struct script_runner *r = &t->fetched.runner;
+    r->is_catch_up_refused |= r->has_caught_up && refused->outcome != REPLY_TRANSIENT;
+    return r->has_caught_up && r->is_catch_up_refused;
+}
+
 bool txn_answer_abort(struct txn *t,
                       const struct txn_attempt *attempt,
                       enum txn_outcome *out_outcome)
@@ -80,7 +87,8 @@ bool txn_answer_abort(struct txn *t,
         return true;
     }
     if (refused != NULL && !txn_grow_after(t, &refused->call) &&
-        !tells_scripts(t, &refused->call) && !txn_drops_order(t, &refused->call)) {
+        !tells_scripts(t, &refused->call) && !txn_drops_order(t, &refused->call) &&
+        !drops_catch_up(t, &refused->call)) {
         buf_append_bytes(t->request->replies, buf_bytes(&refused->call.reply));
         *out_outcome = TXN_NOT_EXECUTED;
         return true;

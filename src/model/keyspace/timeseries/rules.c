@@ -188,6 +188,7 @@ void ts_peek(struct timeseries *s, const struct ts_rule *rule, uint64_t most, st
     buf_append_u64(out, rule->id);
     buf_append_sized(out, t->pages.key);
     buf_append_sized(out, ts_destination_of(s, rule));
+    buf_append_u64(out, s->serial);
     buf_append_u8(out, a->count > 0);
     buf_append_u64(out, rule->open.from);
     buf_append_double(out, a->count > 0 ? ts_aggregate_value(a, rule->bucketing.aggregator) : 0);
@@ -237,6 +238,7 @@ bool ts_parcel_read(struct bytes bytes, struct ts_parcel *out_parcel)
     out_parcel->id = decode_u64(&d);
     out_parcel->source = decode_sized(&d);
     out_parcel->destination = decode_sized(&d);
+    out_parcel->serial = decode_u64(&d);
     out_parcel->has_open = decode_bool(&d);
     out_parcel->open.time = decode_u64(&d);
     out_parcel->open.value = decode_double(&d);
@@ -245,7 +247,7 @@ bool ts_parcel_read(struct bytes bytes, struct ts_parcel *out_parcel)
            out_parcel->open.time <= TS_TIME_MAX;
 }
 
-uint64_t ts_parcel_serial(const struct ts_parcel *parcel)
+uint64_t ts_parcel_last(const struct ts_parcel *parcel)
 {
     struct bytes changes = parcel->changes;
     return changes.size > 0 ? get_u64_le(changes.data + changes.size - TS_CHANGE_BYTES) : 0;

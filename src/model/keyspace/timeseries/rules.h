@@ -23,7 +23,8 @@ struct ts_parcel {
     uint64_t id;
     struct bytes source;
     struct bytes destination;
-    bool has_open; /* The bucket that is still open has samples. */
+    uint64_t serial; /* No change of the source had a higher one when it was peeked at. */
+    bool has_open;   /* The bucket that is still open has samples. */
     struct ts_sample open;
     struct bytes changes; /* each of TS_CHANGE_BYTES */
 };
@@ -53,7 +54,7 @@ void ts_receive(struct timeseries *s, struct bytes receipts);
 /* Takes any bytes, from which the parcel borrows. */
 MUST_CHECK bool ts_parcel_read(struct bytes bytes, struct ts_parcel *out_parcel);
 /* Returns the serial of its last change, or 0. */
-uint64_t ts_parcel_serial(const struct ts_parcel *parcel);
+uint64_t ts_parcel_last(const struct ts_parcel *parcel);
 /* The series must have a source. The name is borrowed until the next call on the tree. */
 struct bytes ts_source_of(struct timeseries *s);
 /* Returns false, and changes nothing, if the rule is void. */
