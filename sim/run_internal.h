@@ -18,7 +18,7 @@
 #include "sim/clients/objects.h"
 #include "sim/clients/own_writes.h"
 #include "sim/clients/scanners.h"
-#include "sim/clients/searchers.h"
+#include "sim/clients/search/searchers.h"
 #include "sim/clients/series/series.h"
 #include "sim/clients/slow_reads.h"
 #include "sim/clients/streams/streams.h"

@@ -6,7 +6,7 @@
 #define SIM_CLIENTS_DELTAS_REPLAYER_H
 
 #include "sim/clients/deltas/archiver.h"
-#include "sim/clients/searchers.h"
+#include "sim/clients/search/searchers.h"
 
 #define REPLAYER_READERS 2u
 /* The readers try to write here. No client of the old cluster uses this database. */

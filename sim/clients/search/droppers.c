@@ -1,4 +1,4 @@
-#include "sim/clients/droppers.h"
+#include "sim/clients/search/droppers.h"
 
 #include "base/level.h"
 #include "sim/clients/connection.h"

@@ -1,4 +1,4 @@
-#include "sim/clients/searchers.h"
+#include "sim/clients/search/searchers.h"
 
 #include <inttypes.h>
 #include <stdio.h>
