@@ -106,7 +106,9 @@ static const struct ts_parcel *peek_all(struct ts_inflow *inflow,
     }
     ts_peek(source, rule, UINT64_MAX, &inflow->bytes);
     struct decoder d = decoder_of(buf_bytes(&inflow->bytes));
-    return ts_parcel_read(decode_sized(&d), &inflow->parcel) ? &inflow->parcel : NULL;
+    bool is_read = ts_parcel_read(decode_sized(&d), &inflow->parcel);
+    inflow->parcel.is_partial = true; /* The running transaction may queue further changes. */
+    return is_read ? &inflow->parcel : NULL;
 }
 
 const struct ts_parcel *ts_inflow_open(struct ts_inflow *inflow,

@@ -75,8 +75,8 @@ struct judging {
 };
 
 /*
- * Returns false if the source must be peeked at. The open bucket of a parcel belongs to the
- * destination as it was then, so later deliveries outdate it.
+ * Returns false if the source must be peeked at. Deliveries that are newer than the parcel outdate
+ * its open bucket, and may show only a part of a write.
  */
 static bool take_given(const struct ts_query *q,
                        const struct timeseries *s,
@@ -90,7 +90,8 @@ static bool take_given(const struct ts_query *q,
     }
     uint64_t before = decode_u64(&d); /* A source that was replaced by its copy may be behind it. */
     *out_parcel = ts_parcel_read(decode_sized(&d), room) ? room : NULL;
-    return *out_parcel == NULL || !q->is_latest || s->delivered <= MAX(room->serial, before);
+    return *out_parcel == NULL || !(q->is_latest || s->is_partial) ||
+           s->delivered <= MAX(room->serial, before);
 }
 
 static void read_samples(struct judging *j, struct timeseries *s, struct bytes given)

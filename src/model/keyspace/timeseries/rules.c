@@ -189,6 +189,7 @@ void ts_peek(struct timeseries *s, const struct ts_rule *rule, uint64_t most, st
     buf_append_sized(out, t->pages.key);
     buf_append_sized(out, ts_destination_of(s, rule));
     buf_append_u64(out, s->serial);
+    buf_append_u8(out, most < rule->queued);
     buf_append_u8(out, a->count > 0);
     buf_append_u64(out, rule->open.from);
     buf_append_double(out, a->count > 0 ? ts_aggregate_value(a, rule->bucketing.aggregator) : 0);
@@ -239,6 +240,7 @@ bool ts_parcel_read(struct bytes bytes, struct ts_parcel *out_parcel)
     out_parcel->source = decode_sized(&d);
     out_parcel->destination = decode_sized(&d);
     out_parcel->serial = decode_u64(&d);
+    out_parcel->is_partial = decode_bool(&d);
     out_parcel->has_open = decode_bool(&d);
     out_parcel->open.time = decode_u64(&d);
     out_parcel->open.value = decode_double(&d);
@@ -275,6 +277,7 @@ bool ts_deliver(struct timeseries *s, const struct ts_parcel *parcel)
             continue;
         }
         s->delivered = serial;
+        s->is_partial = parcel->is_partial;
         if (kind == CHANGE_PUT) {
             (void)ts_put(s, (struct ts_sample){time, decode_double(&rest)}, TS_POLICY_LAST);
         } else {

@@ -24,6 +24,7 @@ struct ts_parcel {
     struct bytes source;
     struct bytes destination;
     uint64_t serial; /* No change of the source had a higher one when it was peeked at. */
+    bool is_partial; /* It may end amid the changes of one command or transaction. */
     bool has_open;   /* The bucket that is still open has samples. */
     struct ts_sample open;
     struct bytes changes; /* each of TS_CHANGE_BYTES */

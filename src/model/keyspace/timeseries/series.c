@@ -20,6 +20,7 @@ enum flags {
     FLAG_QUEUE = 2,
     FLAG_CHORE = 4,
     FLAG_UNCOMPRESSED = 8,
+    FLAG_PARTIAL = 16,
 };
 
 /* ---- the annex ------------------------------------------------------------------------------- */
@@ -42,8 +43,8 @@ struct ts_facts ts_facts_of(const struct object *object)
 
 static uint8_t flags_of(const struct timeseries *s)
 {
-    unsigned flags =
-        (s->needs_chore ? FLAG_CHORE : 0) | (s->settings.is_uncompressed ? FLAG_UNCOMPRESSED : 0);
+    unsigned flags = (s->needs_chore ? FLAG_CHORE : 0) | (s->is_partial ? FLAG_PARTIAL : 0) |
+                     (s->settings.is_uncompressed ? FLAG_UNCOMPRESSED : 0);
     for (uint32_t i = 0; i < s->rule_count; i++) {
         flags |= FLAG_RULES | (s->rules[i].queued > 0 ? FLAG_QUEUE : 0);
     }
@@ -129,6 +130,7 @@ static bool decode(struct timeseries *s, struct bytes annex)
     uint8_t flags = decode_u8(&d);
     s->needs_chore = s->may_have_waste = (flags & FLAG_CHORE) != 0;
     s->settings.is_uncompressed = (flags & FLAG_UNCOMPRESSED) != 0;
+    s->is_partial = (flags & FLAG_PARTIAL) != 0;
     s->labels_hash = decode_u64(&d);
     s->settings.retention = decode_u64(&d);
     s->settings.policy = decode_u8(&d);
@@ -157,7 +159,7 @@ static bool decode(struct timeseries *s, struct bytes annex)
 static void clear(struct timeseries *s, struct tree *t)
 {
     s->tree = t;
-    s->exists = s->may_have_waste = s->needs_chore = false;
+    s->exists = s->is_partial = s->may_have_waste = s->needs_chore = false;
     s->settings = (struct ts_settings){0};
     s->labels_hash = s->floor = s->count = s->serial = s->source_id = s->delivered = 0;
     s->newest = (struct ts_sample){0};

@@ -58,6 +58,7 @@ struct timeseries {
     uint64_t serial;    /* of the last change that was queued */
     uint64_t source_id; /* of the rule that leads here, or 0 */
     uint64_t delivered; /* the serial of its last change that has arrived */
+    bool is_partial;    /* as the parcel of that change was */
     /* private */
     bool may_have_waste; /* Some chunk may have become worth removing. */
     bool needs_chore;
