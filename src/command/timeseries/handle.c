@@ -132,9 +132,9 @@ bool ts_read_value(struct bytes text, double *out_value)
     return number_score_parse(text, out_value) && isfinite(*out_value);
 }
 
-size_t ts_find_word(struct bytes word, const char *const *names, size_t count)
+unsigned ts_find_word(struct bytes word, const char *const *names, size_t count)
 {
-    size_t i = 0;
+    unsigned i = 0;
     while (i < count && !bytes_equal_nocase(word, names[i])) {
         i++;
     }

@@ -69,7 +69,7 @@ bool ts_is_chunk_size(uint64_t size);
 /* Returns false unless LABELS takes this pair. */
 bool ts_is_label(struct bytes name, struct bytes value);
 /* Returns the place of the word among the names, or `count`. */
-size_t ts_find_word(struct bytes word, const char *const *names, size_t count);
+unsigned ts_find_word(struct bytes word, const char *const *names, size_t count);
 /* These return NULL, or the error. The second takes the arguments behind AGGREGATION. */
 const char *ts_read_span(const struct bytes args[2], struct ts_span *out_span);
 const char *ts_read_bucketing(const struct bytes *args, size_t count, struct ts_bucketing *out);

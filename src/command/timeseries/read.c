@@ -51,7 +51,7 @@ const struct command command_table_timeseries_read[] = {
         .handler = info_run,
         .arity = -2,
         .arity_max = 3,
-        .syntax = "key",
+        .syntax = "key [DEBUG]",
         .complexity = "O(1)",
     },
     {.name = NULL},

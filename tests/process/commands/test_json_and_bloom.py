@@ -107,7 +107,7 @@ def test_replies():
             else:
                 check_eq(decoded(reply), json.loads(wanted), command)
         modules = [module[1] for module in client.call("MODULE", "LIST")]
-        check_eq(modules, [b"ReJSON", b"bf", b"search"], "MODULE LIST")
+        check_eq(modules, [b"ReJSON", b"bf", b"search", b"timeseries"], "MODULE LIST")
 
 
 def test_limits_change_nothing():

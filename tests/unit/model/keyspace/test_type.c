@@ -10,7 +10,8 @@ TEST(every_collection_has_a_whole_row)
             continue;
         }
         CHECK(ops->name != NULL && ops->small_encoding != NULL && ops->large_encoding != NULL);
-        CHECK((ops->count != NULL && ops->decode != NULL) == (type != OBJECT_TYPE_STREAM));
+        bool is_log = type == OBJECT_TYPE_STREAM || type == OBJECT_TYPE_TIMESERIES;
+        CHECK((ops->count != NULL && ops->decode != NULL) == !is_log);
         CHECK((ops->remove == NULL) == (ops->load == NULL));
         CHECK(!ops->has_values || !ops->has_scores);
     }
