@@ -17,6 +17,9 @@
 #define MRANGE_SYNTAX TS_RANGE_SYNTAX LABELS_SYNTAX " [GROUPBY name <REDUCE reducer>]"
 #define EACH_COMPLEXITY "O(N) where N is the number of series with the labels"
 
+/* The answers of many commands are in memory together, so each reads no further key beyond this. */
+#define READ_BYTES (4u * MIB)
+
 static enum command_result many_run(struct command_call *call);
 static enum command_result read_run(struct command_call *call);
 
@@ -155,12 +158,11 @@ static enum command_result read_run(struct command_call *call)
     resp_write_array(call->reply, call->arg_count / 2 - 1);
     for (size_t at = 2; at + 1 < call->arg_count && j.error == NULL && j.status == STATUS_OK;
          at += 2) {
-        if (judge(&j, call->args[at], call->args[at + 1]) &&
-            !command_write_bulk(call, buf_bytes(&j.finding))) {
+        if (call->reply->size - reply_before > READ_BYTES) {
+            resp_write_bulk(call->reply, bytes_of(&(uint8_t){TS_FINDING_DEFERRED}, 1));
+        } else if (judge(&j, call->args[at], call->args[at + 1]) &&
+                   !command_write_bulk(call, buf_bytes(&j.finding))) {
             j.status = STATUS_NOT_CACHED;
-        }
-        if (call->reply->size - reply_before > LIMIT_REPLY_VALUES_BYTES) {
-            j.error = TS_FINDINGS_TOO_LARGE;
         }
     }
     buf_deinit(&memory);

@@ -17,6 +17,7 @@
 enum ts_finding_kind {
     TS_FINDING_MATCH,        /* The sized labels follow, and then the samples. */
     TS_FINDING_NEEDS_SOURCE, /* The rule's id and delivered serial follow, and the source. */
+    TS_FINDING_DEFERRED,     /* The answer is large already, so the key must be asked for again. */
 };
 
 /* This collects the findings of a query. */
@@ -28,7 +29,7 @@ struct ts_findings {
     struct omap matches; /* key → its finding */
 };
 
-/* These two return NULL, or the error. The first takes any finding that needs no source. */
+/* These two return NULL, or the error. The first takes a match, or no bytes. */
 const char *ts_findings_add(struct ts_findings *f, struct bytes key, struct bytes finding);
 const char *ts_findings_write(const struct ts_findings *f, struct ts_reply *r);
 

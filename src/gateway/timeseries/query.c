@@ -17,8 +17,9 @@
 struct querying {
     struct ts_query query;
     struct ts_findings findings;
-    struct buf reads; /* requests for TSREAD */
-    struct buf peeks; /* requests for TSPEEK, whose subjects are the destinations */
+    struct buf reads;    /* requests for TSREAD */
+    struct buf deferred; /* those that are asked again */
+    struct buf peeks;    /* requests for TSPEEK, whose subjects are the destinations */
     struct buf deliveries;
     struct buf scratch;
 };
@@ -95,7 +96,15 @@ static bool take_finding(struct routine *routine,
 {
     struct querying *q = ctx;
     struct decoder d = decoder_of(finding);
-    if (finding.size > 0 && decode_u8(&d) == TS_FINDING_NEEDS_SOURCE) {
+    uint8_t kind = finding.size > 0 ? decode_u8(&d) : TS_FINDING_MATCH;
+    if (kind == TS_FINDING_DEFERRED) {
+        key_requests_add(&q->deferred,
+                         blob_bytes(e->key),
+                         blob_bytes(e->argument),
+                         (struct bytes){0});
+        return true;
+    }
+    if (kind == TS_FINDING_NEEDS_SOURCE) {
         reached("series: a query by labels meets a destination");
         struct bytes rule = decode_bytes(&d, 2 * sizeof(uint64_t));
         key_requests_add(&q->peeks, d.rest, rule, blob_bytes(e->key));
@@ -125,7 +134,7 @@ static bool take_parcel(struct routine *routine,
     return true;
 }
 
-/* It takes a further round if a rule has been replaced meanwhile, or an open bucket closed. */
+/* It takes further rounds for large answers, or if a rule or its open bucket changes meanwhile. */
 static bool read_all(struct routine *routine, struct querying *q)
 {
     struct buf args = buf_empty(BUF_UNBOUNDED);
@@ -148,6 +157,8 @@ static bool read_all(struct routine *routine, struct querying *q)
         is_good =
             (round < 2 || routine_has_time(routine)) && scatter_run(routine, &read, &q->reads);
         key_requests_clear(&q->reads);
+        q->reads = q->deferred;
+        q->deferred = buf_empty(BUF_UNBOUNDED);
         is_good = is_good && scatter_run(routine, &peek, &q->peeks);
         key_requests_clear(&q->peeks);
         is_good = is_good && scatter_run(routine, &deliver, &q->deliveries);
@@ -164,7 +175,7 @@ static void answer(struct routine *routine, struct querying *q, const struct oma
                                        routine->command,
                                        buf_bytes(&routine->rights),
                                        .bytes_max = search_answer_bytes_max(routine->all->env)};
-    q->reads = q->peeks = q->deliveries = q->scratch = buf_empty(BUF_UNBOUNDED);
+    q->reads = q->deferred = q->peeks = q->deliveries = q->scratch = buf_empty(BUF_UNBOUNDED);
     omap_each(item, keys) {
         if (view_spend(&routine->view, WORK_SEEK)) {
             key_requests_add(&q->reads, item.key, (struct bytes){0}, (struct bytes){0});
