@@ -426,8 +426,8 @@ def test_no_command_overlooks_a_bucket_that_was_shown():
     for groups in 1, 16:
         with shared_cluster(groups).nodes[0].client() as client:
             for read in reads * 3:
-                send(client, ["DEL a d", "TS.CREATE a", "TS.CREATE d LABELS k d"])
-                send(client, ["TS.CREATERULE a d AGGREGATION sum 10"])
+                send(client, "DEL a d", "TS.CREATE a", "TS.CREATE d LABELS k d")
+                send(client, "TS.CREATERULE a d AGGREGATION sum 10")
                 calls = "TS.MADD a 1 1 a 11 2 a 21 3", read, "TS.DEL d - +", "TS.RANGE d - +"
                 replies = client.pipeline([call.split() for call in calls])
                 check_eq(replies[2:], [2, []], f"what TS.DEL finds behind {read}")
@@ -435,11 +435,22 @@ def test_no_command_overlooks_a_bucket_that_was_shown():
 
 def test_a_removed_source_delivers_its_queue():
     with shared_cluster().nodes[0].client() as client:
-        for removal in "DEL source", "SET source x", "RENAME source other":
-            send(client, "FLUSHALL", "TS.CREATE source", "TS.CREATE each")
+        replacements = "RENAME {source}2 source", "COPY {source}2 source REPLACE"
+        for removal in "DEL source", "SET source x", "RENAME source other", *replacements:
+            send(client, "FLUSHALL", "TS.CREATE source", "TS.CREATE {source}2", "TS.CREATE each")
             send(client, "TS.CREATERULE source each AGGREGATION last 1")
             send(client, madd("source", range(10_001)), removal)
             wait_until(lambda: stored_count(client, "each") == 10_000, 10, removal)
+
+
+def test_a_group_answers_a_large_query_in_parts():
+    with shared_cluster().nodes[0].client(60) as client:
+        keys = [b"{gap}%d" % i for i in range(7)]
+        send(client, "FLUSHALL")
+        for key in keys:
+            send(client, ("TS.CREATE", key, "LABELS", "is", "gap"), madd(key, [0, 69_999]))
+        found = send(client, "TS.MRANGE - + AGGREGATION count 1 EMPTY FILTER is=gap")[0]
+        check_eq([(m[0], len(m[2])) for m in found], [(key, 70_000) for key in keys], "the series")
 
 
 def test_a_rule_ends_with_either_key():
@@ -701,7 +712,9 @@ if __name__ == "__main__":
             test_recorded_from_redis,
             test_random_commands_equal_a_model,
             test_rules_reach_all_groups_before_the_next_read,
+            test_no_command_overlooks_a_bucket_that_was_shown,
             test_a_removed_source_delivers_its_queue,
+            test_a_group_answers_a_large_query_in_parts,
             test_a_rule_ends_with_either_key,
             test_databases_are_apart,
             test_rights_events_and_watch,

@@ -3,7 +3,7 @@
 #include "model/keyspace/timeseries/rules.h"
 #include "model/keyspace/view_local_internal.h"
 
-/* Parcels pile up only while their destinations are out of reach. Further ones are then lost. */
+/* Buckets beyond this are lost. */
 #define PARCELS_BYTES_MAX (16u * MIB)
 
 /* This view has only the cached pages. Those of a queue were mostly written a moment ago. */
@@ -78,8 +78,8 @@ void ts_outbox_note(struct view_local *v,
         omap_remove(&o->watched.sources, name);
     }
     buf_deinit(&room);
-    /* A standby gets those buckets from its source. */
-    if ((new == NULL || new->type != OBJECT_TYPE_TIMESERIES) && !local_is_standby(v)) {
+    /* Another series may replace the source. A standby gets those buckets from its own source. */
+    if (before.has_queue && ts_rules_hash(old) != ts_rules_hash(new) && !local_is_standby(v)) {
         rescue(v, key, old);
     }
 }

@@ -41,6 +41,20 @@ struct ts_facts ts_facts_of(const struct object *object)
                              .needs_chore = (flags & FLAG_CHORE) != 0};
 }
 
+uint64_t ts_rules_hash(const struct object *object)
+{
+    uint64_t hash = 0;
+    if (ts_facts_of(object).has_rules) {
+        struct decoder d = decoder_of(tree_annex_of(object));
+        (void)decode_bytes(&d, HEAD_BYTES - 1);
+        for (uint8_t left = decode_u8(&d); left > 0; left--) {
+            hash ^= decode_u64(&d);
+            (void)decode_bytes(&d, RULE_BYTES - sizeof hash);
+        }
+    }
+    return hash;
+}
+
 static uint8_t flags_of(const struct timeseries *s)
 {
     unsigned flags = (s->needs_chore ? FLAG_CHORE : 0) | (s->is_partial ? FLAG_PARTIAL : 0) |

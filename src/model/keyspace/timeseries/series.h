@@ -92,6 +92,8 @@ struct ts_facts {
 };
 
 struct ts_facts ts_facts_of(const struct object *object);
+/* Combines the ids of its rules. It is 0 without rules, and for NULL or any other type. */
+uint64_t ts_rules_hash(const struct object *object);
 
 /* ---- samples.c ------------------------------------------------------------------------------- */
 
