@@ -16,6 +16,9 @@
 /* A cut is overdue after this time, unless its tool has been silent for longer than an attempt. */
 #define OVERDUE_MS 2000u
 #define ATTEMPT_MS_MAX 15000u
+/* A scrub that has found no place keeps its turn for this long after it has last asked. */
+#define TURN_MS 1000u
+#define TURN_TRIPS 4u
 #define PLACES (CUTS_BACKUPS_MAX + CUTS_SCRUBS_MAX)
 
 struct cut {
@@ -58,6 +61,8 @@ struct cuts {
     struct backup backups[PLACES]; /* Those of scrubs come last. */
     struct list reads;             /* The first whose window has room runs next. */
     struct env_timer timer;        /* causes the turn in which the next read is due */
+    uint64_t next_scrub;           /* the one that waits for a place, or 0 */
+    uint64_t next_scrub_ends_us;
     uint64_t rate;
     uint64_t due_us;
     uint32_t read_count;
@@ -244,11 +249,24 @@ uint32_t cuts_count_frozen(const struct cuts *c)
 
 /* ---- scrubs ---------------------------------------------------------------------------------- */
 
+/* A leader begins a step as it ends the last, so without turns it would never give up its place. */
+static struct backup *make_place_for_scrub(struct cuts *c, uint64_t id)
+{
+    uint64_t now_us = env_now_us(c->env);
+    if (c->next_scrub != 0 && c->next_scrub != id && now_us < c->next_scrub_ends_us) {
+        return NULL;
+    }
+    struct backup *b = make_place(c, c->backups + CUTS_BACKUPS_MAX, CUTS_SCRUBS_MAX);
+    c->next_scrub = b == NULL ? id : 0;
+    c->next_scrub_ends_us = now_us + env_patience_ms(c->env, TURN_MS, TURN_TRIPS) * MS_US;
+    return b;
+}
+
 bool cuts_begin_scrub(struct cuts *c, uint64_t id)
 {
     struct backup *b = find_backup(c, id);
     if (b == NULL && !c->is_stopped && !c->is_disk_full) {
-        b = make_place(c, c->backups + CUTS_BACKUPS_MAX, CUTS_SCRUBS_MAX);
+        b = make_place_for_scrub(c, id);
     }
     if (b == NULL) {
         return false;

@@ -415,3 +415,22 @@ TEST(the_write_buffer_shrinks_before_the_cut)
     CHECK_EQ(cuts_expect(w.cuts, first.backup), STATUS_OK);
     end();
 }
+
+TEST(a_scrub_that_has_found_no_place_is_next)
+{
+    const uint64_t waiting = 100;
+    begin();
+    for (uint64_t id = 10; id < 10 + CUTS_SCRUBS_MAX; id++) {
+        CHECK(cuts_begin_scrub(w.cuts, id));
+    }
+    CHECK(!cuts_begin_scrub(w.cuts, waiting));
+    cuts_end(w.cuts, 10);
+    CHECK(!cuts_begin_scrub(w.cuts, 20));
+    CHECK(cuts_begin_scrub(w.cuts, waiting));
+    /* One that asks no more loses its turn. */
+    CHECK(!cuts_begin_scrub(w.cuts, 20));
+    cuts_end(w.cuts, waiting);
+    turn(2000);
+    CHECK(cuts_begin_scrub(w.cuts, 21));
+    end();
+}
