@@ -248,24 +248,32 @@ static bool run_round(struct copier *c,
     static const struct step existence = {.ask = ask_existence, .take = take_existence};
     struct error error;
     struct error later;
-    if (!target_is_good(c->target) || !c->pause->renew(c->pause)) {
-        return false;
-    }
-    enum status s = ask_round(c, step, round, count, &error);
-    if (s == STATUS_INVALID && count > 1) {
-        return run_round(c, step, round, count / 2) &&
-               run_round(c, step, round + count / 2, count - count / 2);
-    }
-    if (s == STATUS_OK ||
-        (s == STATUS_INVALID && ask_round(c, &existence, round, 1, &later) == STATUS_OK &&
-         round[0]->stage == STAGE_LEFT_OUT)) {
+    for (size_t part = count; count > 0; part = MIN(part, count)) {
+        if (!target_is_good(c->target) || !c->pause->renew(c->pause)) {
+            return false;
+        }
+        enum status s = ask_round(c, step, round, part, &error);
+        if (s == STATUS_INVALID && part > 1) {
+            part /= 2;
+            continue;
+        }
+        if (s != STATUS_OK &&
+            (s != STATUS_INVALID || ask_round(c, &existence, round, 1, &later) != STATUS_OK ||
+             round[0]->stage != STAGE_LEFT_OUT)) {
+            return target_fail(c->target,
+                               "%s, at the key %s",
+                               error.text,
+                               target_quote(round[0]->key).text);
+        }
         target_keep_alive(c->target);
-        return commit_if_full(c);
+        if (!commit_if_full(c)) {
+            return false;
+        }
+        round += part;
+        count -= part;
+        part *= 2;
     }
-    return target_fail(c->target,
-                       "%s, at the key %s",
-                       error.text,
-                       target_quote(round[0]->key).text);
+    return true;
 }
 
 static bool run_step(struct copier *c, const struct step *step)
