@@ -59,9 +59,9 @@ struct plan_spread {
 };
 
 struct plan {
-    enum plan_kind kind;
     uint64_t rows;
-    uint64_t story;    /* A plan with several stories tells them in turn, seed by seed. */
+    uint64_t story; /* A plan with several stories tells them in turn, seed by seed. */
+    enum plan_kind kind;
     unsigned nodes;    /* machines */
     unsigned founders; /* The other machines are vacant at first. */
     bool has_faults;
@@ -83,13 +83,13 @@ struct plan {
     struct waiters_options waiters;
     struct lock_clients_options lock_clients;
     struct cache_options cache;
-    struct searchers_options searchers;
-    struct droppers_options droppers;
     struct feed_clients_options feed;
     struct stale_options stale;
     struct znodes_options znodes;
     struct acl_clients_options acl_clients;
     struct subscribers_options subscribers;
+    struct searchers_options searchers;
+    struct droppers_options droppers;
     bool has_writers; /* see clients/whole_pipelines.h */
     bool has_deploys; /* see clients/deploys.h */
     bool has_sets;    /* The objects include sets and sorted sets. */

@@ -24,7 +24,7 @@ struct cache_options {
     bool may_evict_all;      /* No other client has keys, except for those of checkers/history.h. */
     bool may_evict_volatile; /* The clients of database 0 bear that for keys with an expiry. */
     bool has_series;
-    bool has_story;          /* See plans/evictions_story.c. */
+    bool has_story; /* See plans/evictions_story.c. */
     uint64_t think_us_max;
     uint64_t change_gap_us_max;
 };

@@ -18,9 +18,7 @@ ROUNDS = 6
 
 def drop_while(nodes, interfere):
     """Calls `interfere` with a client once DD has deleted its first."""
-    with nodes[0].client() as dropper, nodes[
-        1
-    ].client() as client, ThreadPoolExecutor() as pool:
+    with nodes[0].client() as dropper, nodes[1].client() as client, ThreadPoolExecutor() as pool:
         send(client, ["FLUSHALL", CREATE, *(("HSET", key, "g", "a") for key in KEYS)])
         wait_built(client, "i")
         dropping = pool.submit(dropper.call, "FT.DROPINDEX", "i", "DD")
@@ -33,9 +31,7 @@ def drop_while(nodes, interfere):
 def test_dd_spares_a_key_that_has_got_another_type():
     nodes = shared_cluster().nodes
     for _ in range(ROUNDS):
-        drop_while(
-            nodes, lambda client: send(client, [("SET", key, 1) for key in KEYS[::-1]])
-        )
+        drop_while(nodes, lambda client: send(client, [("SET", key, 1) for key in KEYS[::-1]]))
         with nodes[2].client() as client:
             check_eq(
                 client.call("MGET", *KEYS),
@@ -78,9 +74,7 @@ def test_dd_announces_its_deletions_on_any_node():
                     ],
                 )
                 check_eq(client.call("KEYS", "*"), [b"d:hash"], "what is left")
-                check_eq(
-                    sorted(listener.read()[2].decode() for _ in KEYS), KEYS, "events"
-                )
+                check_eq(sorted(listener.read()[2].decode() for _ in KEYS), KEYS, "events")
     with nodes[0].client() as client:
         send(client, [("CONFIG", "SET", "notify-keyspace-events", "")])
 
@@ -128,14 +122,10 @@ def test_just_a_flush_of_database_0_removes_the_indexes():
                     "OK",
                     f"FT.CREATE after {commands}",
                 )
-                check_eq(
-                    client.call("FT._LIST"), [b"i"], f"the indexes after {commands}"
-                )
+                check_eq(client.call("FT._LIST"), [b"i"], f"the indexes after {commands}")
             send(client, ["HSET d:2 g a"])
             for commands in OTHERS:
-                check_error(
-                    flush_and_create(client, commands), "Index already", str(commands)
-                )
+                check_error(flush_and_create(client, commands), "Index already", str(commands))
             check_eq(found(client, "i", "*"), ["d:2"], "the documents")
 
 
