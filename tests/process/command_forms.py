@@ -25,6 +25,8 @@ FILLINGS = {
     "stream": "XADD K 1 f v; XGROUP CREATE K 1 0; XCLAIM K 1 1 0 1 FORCE TIME 1",
     "json": 'JSON.SET K $ {"a":[1,2],"b":true,"n":1,"s":"x"}',
     "bf": "BF.ADD K 0",
+    "timeseries": "TS.ADD K 0 5",
+    "linked": "TS.CREATE K",
     "expiring": "SET K 5 EX 9999",
 }
 
@@ -173,6 +175,16 @@ FORMS = {
     "ssubscribe": "C C",
     "subscribe": "C C",
     "sunionstore": "N K K",
+    "ts.alter": "K RETENTION 9",
+    "ts.create": "N",
+    "ts.createrule": "K K AGGREGATION sum 9",
+    "ts.del": "K 0 1",
+    "ts.deleterule": "K=linked K=linked",
+    "ts.madd": "K 1 1 K 1 1",
+    "ts.mget": "FILTER a=b",
+    "ts.mrange": "- + FILTER a=b",
+    "ts.mrevrange": "- + FILTER a=b",
+    "ts.queryindex": "a=b",
     "wait": "0 0",
     "xackdel": "K 1 IDS 1 1",
     "xadd": "K * f v",
@@ -284,8 +296,6 @@ class Data:
         ]
 
     def fill(self) -> None:
-        # Each of these fails if no form has undone it.
-        self.admin.pipeline([["FT.DROPINDEX", "another"], SPARE_INDEX])
         commands: list[list[Any]] = [["MULTI"], ["FLUSHALL"]]
         for kind, text in FILLINGS.items():
             commands += [
@@ -294,6 +304,11 @@ class Data:
                 for part in text.split(";")
             ]
         commands += [["EXEC"], ["SCRIPT", "LOAD", "return"], ["ACL", "SETUSER", "spare", "off"]]
+        commands += [SPARE_INDEX]
+        commands += [
+            f"TS.CREATERULE {p}:linked:0 {p}:linked:1 AGGREGATION sum 9".split()
+            for p in self.prefixes
+        ]
         commands += [["FUNCTION", "LOAD", "REPLACE", t] for t in (LIBRARY, SPARE % ("spare", "s"))]
         commands += [["LOCK.BREAK", f"rw:absent:{number}"] for number in range(2)]
         commands += [["LOCK.ACQUIRE", f"{p}:lock:0", "me", "TTL", 600_000] for p in self.prefixes]
@@ -310,6 +325,9 @@ class Data:
         ]
         commands += [["FUNCTION", "LIST"], ["ACL", "LIST"], ["SESSION.LIST"], ["DBSIZE"]]
         commands += [["FT._LIST"]]
+        # DUMP refuses a series.
+        commands += [["TS.INFO", key] for key in self.names("timeseries") + self.names("linked")]
+        commands += [["TS.GET", key] for key in self.names("timeseries")]
         locks = [name for kind in ("lock", "absent") for name in self.names(kind)]
         are_held = [
             info is not None for info in self.admin.pipeline([["LOCK.INFO", n] for n in locks])
