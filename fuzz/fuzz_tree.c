@@ -102,7 +102,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct bytes rest = bytes_of(data, size);
     struct bytes script = take(&rest);
     struct blob *value = blob_copy(take(&rest));
-    struct object object = {.value = blob_bytes(value), .extent.count = PAGES_MAX};
+    struct object object = {.type = OBJECT_TYPE_LIST,
+                            .value = blob_bytes(value),
+                            .extent.count = PAGES_MAX};
     struct tree t;
     for (unsigned i = 0; i < PAGES_MAX; i++) {
         stored[i] = blob_copy(take(&rest));
