@@ -48,3 +48,8 @@ enum command_result search_undefine(struct command_call *call)
     resp_write_integer(call->reply, is_same ? 1 : 0);
     return collection_finish(&c);
 }
+
+enum command_result search_flush_epoch(struct command_call *call)
+{
+    return command_integer(call, view_count(call->view).epoch);
+}

@@ -148,6 +148,7 @@ const struct command command_table_walk[] = {
         .merge = COMMAND_MERGE_SUM,
         .section = SECTION_SERVER,
         .since = "1.0.0",
+        .is_forwarded = true,
         .summary = "Count the keys of some bands",
     },
     {.name = NULL},

@@ -14,6 +14,8 @@
     .name = (name_), .section = SECTION_TIMESERIES, .level = LEVEL_MODULE_TYPES, .since = "8.0.0", \
     .summary = (summary_)
 #define TS_ON_GROUP(id_) .id = COMMAND_ID_TS_##id_, .semantics = 1, .policy = COMMAND_ONE_SHARD
+#define TS_INTERNAL(id_, flags_)                                                                   \
+    TS_ON_GROUP(id_), .flags = (flags_) | COMMAND_INTERNAL, .is_forwarded = true
 #define TS_KEY(access_) .keys = {.first = 1, .last = 1, .step = 1, .access = (access_)}
 
 /* These texts are those of RedisTimeSeries. */

@@ -42,27 +42,24 @@ const struct command command_table_timeseries_links[] = {
     {
         /* TSPEEK most <key id> ... has each key's parcels: that of the rule, or without id all. */
         TS_COMMAND("tspeek", "Read the queues of rules"),
-        TS_ON_GROUP(PEEK),
+        TS_INTERNAL(PEEK, COMMAND_READ),
         KEYS_WITH_BYTES(2, "RO access"),
-        .flags = COMMAND_READ | COMMAND_INTERNAL,
         .handler = peek_run,
         .arity = -4,
     },
     {
         /* TSDELIVER <key parcel> ... has a receipt for each. */
         TS_COMMAND("tsdeliver", "Store the buckets of rules in their destinations"),
-        TS_ON_GROUP(DELIVER),
+        TS_INTERNAL(DELIVER, COMMAND_WRITE | COMMAND_REWRITES),
         KEYS_WITH_BYTES(1, "RW update"),
-        .flags = COMMAND_WRITE | COMMAND_REWRITES | COMMAND_INTERNAL,
         .handler = deliver_run,
         .arity = -3,
     },
     {
         /* TSRECEIVE <key receipts> ... has an empty string for each. */
         TS_COMMAND("tsreceive", "Remove delivered buckets from their queues"),
-        TS_ON_GROUP(RECEIVE),
+        TS_INTERNAL(RECEIVE, COMMAND_WRITE | COMMAND_REWRITES | COMMAND_QUIET),
         KEYS_WITH_BYTES(1, "RW update"),
-        .flags = COMMAND_WRITE | COMMAND_REWRITES | COMMAND_QUIET | COMMAND_INTERNAL,
         .handler = receive_run,
         .arity = -3,
     },

@@ -58,9 +58,8 @@ const struct command command_table_timeseries_many[] = {
          * numbers of an earlier finding, followed by what TSPEEK has found for it.
          */
         TS_COMMAND("tsread", "Run a query by labels on some of its candidates"),
-        TS_ON_GROUP(READ),
+        TS_INTERNAL(READ, COMMAND_READ),
         .keys = {.first = 2, .last = -1, .step = 2, .access = "RO access"},
-        .flags = COMMAND_READ | COMMAND_INTERNAL,
         .handler = read_run,
         .arity = -4,
     },

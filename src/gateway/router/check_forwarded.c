@@ -356,8 +356,7 @@ bool router_is_good(struct router *r,
         return group == 0 && are_args_good(r, group, command, &c, &reader) &&
                entry_is_read(&reader);
     }
-    if ((command->flags & COMMAND_INTERNAL) != 0 && command->id != COMMAND_ID_BANDSIZE &&
-        command->id != COMMAND_ID_DELTYPED && command->section != SECTION_TIMESERIES) {
+    if ((command->flags & COMMAND_INTERNAL) != 0 && !command->is_forwarded) {
         /* The trait would also let VERSIONS into the groups that a load has closed. */
         bool is_for_group = group > 0 || command_has_trait(command, TRAIT_IN_GROUP_0) ||
                             command->id == COMMAND_ID_VERSIONS;

@@ -173,6 +173,23 @@ bool search_remove(struct routine *routine, struct bytes name, struct blob *defi
     return ask(routine, COMMAND_ID_UNDEFINE, name, blob_bytes(definition));
 }
 
+/*
+ * An *era* is the time between two flushes of database 0. Those of two clusters differ, so that a
+ * flush also takes an index that has come from a backup.
+ */
+static bool read_era(struct routine *routine, uint64_t *out_era)
+{
+    struct call_request request = {router_slots(routine->all->router)->owners[0],
+                                   COMMAND_ID_FLUSHEPOCH,
+                                   .pass = routine->pass};
+    if (!routine_ask_past_splits(routine, &request)) {
+        return false;
+    }
+    *out_era =
+        get_u64_le(search_of(routine)->cluster_id.data) + (uint64_t)routine->call.value.integer;
+    return true;
+}
+
 /* Several gateways may pass this at once, so a stored catalog can be a little larger. */
 static bool has_room(struct routine *routine, size_t definition_bytes)
 {
@@ -189,16 +206,30 @@ static bool has_room(struct routine *routine, size_t definition_bytes)
     return is_read && fits;
 }
 
+static void append_definition(struct routine *routine, uint64_t id, uint64_t era, struct buf *out)
+{
+    schema_definition_append(out, id, era, routine->args + 1, routine->arg_count - 1);
+}
+
+static bool store_in_era(struct routine *routine, const struct schema *s)
+{
+    struct buf definition = buf_empty(BUF_UNBOUNDED);
+    uint64_t era = 0;
+    bool is_good = read_era(routine, &era);
+    append_definition(routine, s->id, era, &definition);
+    is_good = is_good && ask(routine, COMMAND_ID_HSETNX, s->name, buf_bytes(&definition));
+    buf_deinit(&definition);
+    return is_good;
+}
+
 /* Some clients create their indexes before each write, so a refusal needs only a read. */
 static bool store_new(struct routine *routine, const struct schema *s)
 {
-    struct bytes definition = blob_bytes(s->definition);
-    if (!ask(routine, COMMAND_ID_HEXISTS, s->name, definition)) {
+    if (!ask(routine, COMMAND_ID_HEXISTS, s->name, (struct bytes){0})) {
         return false;
     }
     bool exists = routine->call.value.integer == 1;
-    if (!exists && (!has_room(routine, definition.size) ||
-                    !ask(routine, COMMAND_ID_HSETNX, s->name, definition))) {
+    if (!exists && (!has_room(routine, s->definition->size) || !store_in_era(routine, s))) {
         return false;
     }
     if (exists || routine->call.value.integer == 0) {
@@ -214,10 +245,7 @@ static bool store_new(struct routine *routine, const struct schema *s)
 static void create(struct routine *routine)
 {
     struct buf definition = buf_empty(BUF_UNBOUNDED);
-    schema_definition_append(&definition,
-                             env_random(routine->all->env) | 1,
-                             routine->args + 1,
-                             routine->arg_count - 1);
+    append_definition(routine, env_random(routine->all->env) | 1, 0, &definition);
     struct schema *s = parse(routine, buf_bytes(&definition));
     buf_deinit(&definition);
     routine_confirm(routine,
@@ -298,6 +326,28 @@ static bool knows_of_any(const struct gateway_search *g)
     return indexes_are_defined(g->indexes) || g->has_refresher;
 }
 
+/* The era is read after the catalog, so that no index in there is of a later one (INDEX-8). */
+static bool remove_flushed(struct routine *routine)
+{
+    struct omap stored = {0};
+    uint64_t era = 0;
+    bool is_good = read_all(routine, &stored) && (stored.count == 0 || read_era(routine, &era));
+    omap_each(item, &stored) {
+        struct error error;
+        struct schema *s = schema_create(blob_bytes(item.value), &error);
+        if (is_good && (s == NULL || s->era != era)) {
+            routine_renew(routine);
+            is_good = search_remove(routine, item.key, item.value);
+        }
+        schema_unref(s);
+    }
+    if (stored.count > 0) {
+        search_tell_nodes(routine);
+    }
+    omap_deinit(&stored);
+    return is_good;
+}
+
 /*
  * It has no reply unless it fails. Removals only free, so they pass a full disk. A node may not
  * have heard of a new index yet, so it always asks. But a cluster without indexes must be able to
@@ -305,7 +355,7 @@ static bool knows_of_any(const struct gateway_search *g)
  */
 static void flush(struct routine *routine)
 {
-    bool is_done = search_catalog_replace(routine, (struct bytes){0});
+    bool is_done = remove_flushed(routine);
     ensure(is_done || routine->out.size > 0 || routine->all->is_stopped);
     if (!is_done && !routine->all->is_stopped && !knows_of_any(search_of(routine))) {
         buf_clear(&routine->out, 0);

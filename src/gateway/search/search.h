@@ -11,11 +11,12 @@
  */
 #define INDEXES_KEY "indexes"
 
-/* The owner sets the first two fields. */
+/* The owner sets the first three fields. */
 struct gateway_search {
     struct routines *routines;
     struct indexes *indexes;
-    bool is_outdated; /* The catalog may have changed since the last refresh began. */
+    struct bytes cluster_id; /* is random */
+    bool is_outdated;        /* The catalog may have changed since the last refresh began. */
     bool has_refresher;
     bool has_watcher;
 };

@@ -14,6 +14,7 @@ void execution_set_level(struct execution *e, unsigned level)
     e->has_rewinds = level >= LEVEL_CLOCKS;
     e->has_stale = level >= LEVEL_STALE_MEMBERS;
     e->has_tallies = level >= LEVEL_FIELD_COUNTS;
+    e->counts_flushes = level >= LEVEL_SEARCH;
 }
 
 bool view_pause(struct view *v)

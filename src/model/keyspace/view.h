@@ -48,6 +48,7 @@ struct execution {
     bool has_rewinds;    /* At this level, the horizon of a hash may be far ahead of the time. */
     bool has_tallies;    /* At this level, bands tell their kinds of expiry apart. */
     bool has_stale;      /* At this level, the hash of a sorted set may have stale items. */
+    bool counts_flushes; /* At this level, the first group counts every flush of database 0. */
     struct extent_id extent_next; /* id for the next new extent */
     uint64_t work;
     uint64_t work_max;      /* The command pauses when `work` passes this. */
@@ -65,7 +66,7 @@ struct execution {
     bool must_pause;
 };
 
-/* Sets the six flags above. All who run one command must agree on them, or their rows differ. */
+/* Sets the flags above. All who run one command must agree on them, or their rows differ. */
 void execution_set_level(struct execution *e, unsigned level);
 
 struct omap;
@@ -75,6 +76,7 @@ struct view;
 struct view_counts {
     uint64_t keys;
     uint64_t expiring; /* keys that have an expiry, or a field with one */
+    uint32_t epoch;    /* the flush epoch; only view_count of a group's own view sets it */
 };
 
 /*

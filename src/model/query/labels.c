@@ -13,7 +13,7 @@ struct schema *labels_schema_create(void)
                            bytes_of_text("TAG")};
     struct buf definition = buf_empty(BUF_UNBOUNDED);
     struct error error;
-    schema_definition_append(&definition, LABELS_INDEX_ID, args, COUNT_OF(args));
+    schema_definition_append(&definition, LABELS_INDEX_ID, 0, args, COUNT_OF(args));
     struct schema *s = schema_create(buf_bytes(&definition), &error);
     ensure(s != NULL);
     buf_deinit(&definition);

@@ -224,10 +224,15 @@ static void read_schema(struct search_args *a, struct schema *s)
     }
 }
 
-void schema_definition_append(struct buf *out, uint64_t id, const struct bytes *args, size_t count)
+void schema_definition_append(struct buf *out,
+                              uint64_t id,
+                              uint64_t era,
+                              const struct bytes *args,
+                              size_t count)
 {
     buf_append_u8(out, DEFINITION_FORMAT);
     buf_append_u64(out, id);
+    buf_append_u64(out, era);
     search_args_append(out, args, count);
 }
 
@@ -248,6 +253,7 @@ struct schema *schema_create(struct bytes definition, struct error *error)
         (void)search_fail(error, "ERR the definition of an index is of an unknown format");
     }
     s->id = decode_u64(&d);
+    s->era = decode_u64(&d);
     struct search_args args = search_args_decode(d.rest, &s->args, error);
     read_schema(&args, s);
     if (error->code != STATUS_OK) {

@@ -50,6 +50,7 @@ struct field {
 struct schema {
     uint32_t refs; /* Only the loop changes it. */
     uint64_t id;   /* No other FT.CREATE gives the same. */
+    uint64_t era;  /* stands for the time between two flushes in which it was created (INDEX-8) */
     struct blob *definition;
     struct bytes name;
     enum object_type type;
@@ -70,7 +71,11 @@ static inline bool field_has(const struct field *f, enum field_flag flag)
 }
 
 /* The arguments are those of FT.CREATE, from the name on. */
-void schema_definition_append(struct buf *out, uint64_t id, const struct bytes *args, size_t count);
+void schema_definition_append(struct buf *out,
+                              uint64_t id,
+                              uint64_t era,
+                              const struct bytes *args,
+                              size_t count);
 /* Takes any bytes, and copies them. Returns NULL with an error reply if they are no definition. */
 struct schema *schema_create(struct bytes definition, struct error *error);
 struct schema *schema_ref(struct schema *s);

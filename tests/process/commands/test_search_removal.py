@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 import helpers  # noqa: F401
 from cluster import keys_of_all_groups, shared_cluster
 from disks.test_quota import QuotaNode
+from distant import Distant
 from lib import check_eq, long, run, wait_until
 from searching import found, send, wait_built
 from waiting import check_error
@@ -106,10 +107,13 @@ OTHERS = [
 ]
 
 
+def words(command):
+    return command.split() if isinstance(command, str) else command
+
+
 def flush_and_create(client, commands):
     """Returns the reply to an FT.CREATE that is pipelined behind the commands."""
-    calls = [c.split() if isinstance(c, str) else c for c in [*commands, CREATE]]
-    return client.pipeline(calls)[-1]
+    return client.pipeline([words(command) for command in [*commands, CREATE]])[-1]
 
 
 def test_just_a_flush_of_database_0_removes_the_indexes():
@@ -127,6 +131,34 @@ def test_just_a_flush_of_database_0_removes_the_indexes():
             for commands in OTHERS:
                 check_error(flush_and_create(client, commands), "Index already", str(commands))
             check_eq(found(client, "i", "*"), ["d:2"], "the documents")
+
+
+def test_a_flush_spares_an_index_that_is_created_after_it():
+    """The flusher is far away, so the other client comes between the keys and the indexes."""
+    with Distant(3, groups=1) as cluster, ThreadPoolExecutor() as pool:
+        cluster.start()
+        leaders = cluster.leaders()
+        far = next(node for node in cluster.nodes if node.number not in (leaders[0], leaders[1]))
+        near = [node for node in cluster.nodes if node is not far]
+        for node in near:
+            cluster.relay.link(far.number, node.number, 100)
+        with far.client() as flusher, near[0].client() as client:
+            for number, flush in enumerate([FLUSHES[0], FLUSHES[2], FLUSHES[4]]):
+                send(client, ["SET witness 1", f"FT.CREATE old{number} SCHEMA g TAG"])
+                flushing = pool.submit(flusher.pipeline, [words(command) for command in flush])
+                while client.call("EXISTS", "witness") == 1:
+                    pass
+                send(client, [f"FT.CREATE new{number} SCHEMA g TAG"])
+                flushing.result()
+                check_eq(client.call("FT._LIST"), [b"new%d" % number], f"the indexes after {flush}")
+
+
+def test_a_script_behind_a_flush_finds_no_index():
+    with shared_cluster().nodes[0].client() as client:
+        for commands in ["FLUSHALL"], ["MULTI", "FLUSHDB", "EXEC"]:
+            send(client, [f"FT.CREATE many{i} SCHEMA g TAG" for i in range(16)])
+            calls = [*map(words, commands), ("EVAL", "return redis.call('FT._LIST')", 0)]
+            check_eq(client.pipeline(calls)[-1], [], f"the indexes behind {commands}")
 
 
 @long("src/gateway/session/flush.c", "src/command/search_removal.c")
