@@ -66,6 +66,11 @@ static enum status get_page(struct view *v, const struct page_name *name, struct
     return STATUS_OK;
 }
 
+static void select_database(struct view *v, uint8_t database)
+{
+    image_of(v)->database = database;
+}
+
 static void damaged(struct view *v)
 {
     (void)v;
@@ -74,7 +79,10 @@ static void damaged(struct view *v)
 
 void image_init(struct image *m)
 {
-    static const struct view_ops ops = {.get = get, .get_page = get_page, .damaged = damaged};
+    static const struct view_ops ops = {.get = get,
+                                        .select = select_database,
+                                        .get_page = get_page,
+                                        .damaged = damaged};
     *m = (struct image){.view = {.ops = &ops, .slot_end = SLOT_COUNT}, .version_min = UINT64_MAX};
     omap_init(&m->objects);
     omap_init(&m->scripts);
@@ -390,7 +398,8 @@ static bool is_within(struct image *a, struct image *b, uint32_t ignored, struct
 {
     struct omap_item item;
     for (const struct omap_node *at = NULL; omap_next(&a->objects, &at, &item);) {
-        if ((ignored >> item.key.data[0] & 1u) == 0 && !is_same_key(a, b, item.key)) {
+        bool is_queue = item.key.data[0] == DATABASE_MARKS && is_series(a, item.key);
+        if ((ignored >> item.key.data[0] & 1u) == 0 && !is_queue && !is_same_key(a, b, item.key)) {
             return differ(error, "the key", key_of(item.key));
         }
     }

@@ -222,17 +222,16 @@ static size_t delete_span(const struct series_family *f,
     return removed;
 }
 
-/* A source takes its destinations along, so that the fate of its queue does not show. */
+/* The rules of a source end with it, but its destinations keep each bucket that it has closed. */
 static unsigned drop(struct series_state *s, unsigned member)
 {
-    unsigned dropped = 0;
-    for (unsigned m = member; m <= (member == SERIES_SOURCE ? SERIES_COARSE : member); m++) {
-        struct modelled_series *own = &s->members[m];
-        dropped += own->exists ? 1 : 0;
-        own->samples.size = 0;
-        *own = (struct modelled_series){.samples = own->samples};
+    struct modelled_series *own = &s->members[member];
+    unsigned dropped = own->exists ? 1 : 0;
+    own->samples.size = 0;
+    *own = (struct modelled_series){.samples = own->samples};
+    if (member == SERIES_SOURCE) {
+        s->rules = s->members[SERIES_FINE].rule = s->members[SERIES_COARSE].rule = 0;
     }
-    s->rules = member == SERIES_SOURCE ? 0 : s->rules;
     return dropped;
 }
 
@@ -511,9 +510,6 @@ void series_print(const struct series_family *f, const struct series_command *c,
         buf_printf(out, "TS.DEL %s %" PRId64 " %" PRId64, key, c->from, c->to);
     } else if (c->verb == SERIES_DROP) {
         buf_printf(out, "DEL %s", key);
-        for (unsigned m = SERIES_FINE; c->member == SERIES_SOURCE && m <= SERIES_COARSE; m++) {
-            buf_printf(out, " " SERIES_KEY, f->name, m);
-        }
     } else if (c->verb == SERIES_UNLINK) {
         buf_printf(out, "TS.DELETERULE " SERIES_KEY " %s", f->name, SERIES_SOURCE, key);
     } else if (c->verb == SERIES_LINK) {

@@ -1,12 +1,11 @@
 #include "sim/checkers/series_queues.h"
 
-#include "model/keyspace/timeseries/series.h"
 #include "node/node_internal.h"
 #include "shard/shard_internal.h"
 
 static bool has_queue(const struct shard *s)
 {
-    struct keyspace space = shard_keyspace(s, 0);
+    struct keyspace space = shard_keyspace(s, DATABASE_MARKS);
     struct buf from = buf_empty(BUF_UNBOUNDED);
     struct buf to = buf_empty(BUF_UNBOUNDED);
     struct omap_item row;
@@ -18,7 +17,7 @@ static bool has_queue(const struct shard *s)
     while (!has &&
            store_seek(s->store, buf_bytes(&from), ROW_GENERATION_BYTES, &row) == STATUS_OK &&
            bytes_compare(row.key, buf_bytes(&to)) < 0) {
-        has = object_of_row(row.value, &o) == STATUS_OK && ts_facts_of(&o).has_queue;
+        has = object_of_row(row.value, &o) == STATUS_OK && o.type == OBJECT_TYPE_TIMESERIES;
         buf_clear(&from, SIZE_MAX);
         buf_append_bytes(&from, row.key);
         buf_append(&from, "", 1); /* the next possible key */

@@ -356,6 +356,7 @@ struct command {
     bool is_of_sentinel;     /* The port that is only a Sentinel has it. */
     bool runs_on_any_node;   /* It is LOCAL, but needs no connection, so a script may call it. */
     bool follows_links;   /* It may read keys that its keys name; see command_asks_for_gateway. */
+    bool uses_queues;     /* It may use rows that its arguments do not name (SERIES-5). */
     bool is_forwarded;    /* It is internal and has a handler, and gateways send it by itself. */
     bool only_asks_nodes; /* It is prepared from the nodes' memory, without any group. */
     const char *since;

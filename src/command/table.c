@@ -487,8 +487,7 @@ bool command_each_key(const struct command *command,
             other = command->database_of(args, arg_count, at, selected);
         }
         if (!fn(ctx, command_database(command, selected), args[at], is_written) ||
-            (other != selected && other < LIMIT_DATABASES &&
-             !fn(ctx, other, args[at], is_written))) {
+            (other != selected && !fn(ctx, other, args[at], is_written))) {
             return false;
         }
     }

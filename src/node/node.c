@@ -567,8 +567,7 @@ void node_destroy(struct node *node)
         front_deinit(&node->front);
     }
     routines_deinit(&node->routines);
-    ts_outbox_list_deinit(&node->outbox.fresh);
-    ts_outbox_list_deinit(&node->outbox.watched);
+    ts_outbox_deinit(&node->outbox);
     notify_destroy(node->notify);
     notify_destroy(node->znode_feed);
     node_topology_destroy(node);

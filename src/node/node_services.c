@@ -60,7 +60,7 @@ void node_services_create(struct node *node)
         .search = {all,
                    node->indexes,
                    .cluster_id = bytes_of(c->identity.cluster, IDENTITY_ID_BYTES)},
-        .timeseries = {all, node->indexes, .outbox = &node->outbox},
+        .timeseries = {all, .outbox = &node->outbox},
         .scrub = {all,
                   .cuts = node->cuts,
                   .groups = node->groups,

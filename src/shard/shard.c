@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/level.h"
 #include "base/protocol/resp_writer.h"
+#include "model/keyspace/timeseries/outbox.h"
 #include "shard/snapshot/snapshots.h"
 #include "shard/standby/standby.h"
 #include "shard/txn/internal.h"
@@ -241,6 +242,10 @@ static void on_leadership(void *owner, bool is_leader)
     if (is_leader) {
         s->stats->elections_won++;
         shard_watch_leases(s);
+    }
+    if (s->options.outbox != NULL) {
+        bool may_have_queues = is_leader && s->state.databases[DATABASE_MARKS].keys > 0;
+        group_set_put(&s->options.outbox->unknown, s->options.group, may_have_queues);
     }
 }
 

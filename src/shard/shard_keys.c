@@ -23,7 +23,7 @@ static enum status check_command(const struct shard_command *c,
     size_t arg_count = (size_t)c->head.arg_count + 1;
     bool is_short = args_bytes <= LIMIT_KEY_BYTES && arg_count < LIMIT_OPTION_ARGUMENTS;
     bool has_database = c->head.database < LIMIT_DATABASES ||
-                        (c->head.database == DATABASE_ZNODES && c->command->id == COMMAND_ID_CHORE);
+                        (database_has_rows(c->head.database) && c->command->id == COMMAND_ID_CHORE);
     bool is_good =
         has_database && (c->head.resp == 2 || c->head.resp == 3) &&
         command_arity_fits(c->command, arg_count) &&

@@ -239,8 +239,10 @@ void series_draw_writes(struct series_batch *b, struct prng *p, const struct ser
     struct buf reply = buf_empty(BUF_UNBOUNDED);
     for (unsigned left = 1 + draw(p, SERIES_WRITES_MAX); left > 0; left--) {
         const struct series_command *c = &b->commands[b->count];
-        if (left == 1 && b->count > 0 && prng_chance(p, 15)) {
-            append(b, SERIES_DROP, SERIES_SOURCE); /* Its queue must not reach its successors. */
+        if (left == 1 && b->count > 0 && prng_chance(p, 40)) {
+            append(b,
+                   SERIES_DROP,
+                   SERIES_SOURCE); /* The earlier writes have just queued buckets. */
         } else if (b->form != SERIES_PIPELINE || b->count == 0) {
             draw_any(b, p, f, &s);
         } else {
@@ -267,7 +269,6 @@ static void put_keys(const struct series_batch *b, struct buf *out)
         members |= c->verb < SERIES_MGET ? 1u << own : 0;
         members |= c->verb == SERIES_LINK || c->verb == SERIES_UNLINK ? 1u << SERIES_SOURCE : 0;
         members |= c->verb == SERIES_MADD ? 1u << SERIES_PLAIN : 0;
-        members |= c->verb == SERIES_DROP ? 1u << SERIES_FINE | 1u << SERIES_COARSE : 0;
     }
     buf_printf(out, " %d", __builtin_popcount(members));
     for (unsigned m = 0; members >> m != 0; m++) {

@@ -1,6 +1,5 @@
 /* This file judges the time series of backups, of standbys and of restored clusters. */
 #include "base/mem.h"
-#include "model/keyspace/timeseries/series.h"
 #include "sim/clients/deltas/replayer.h"
 #include "sim/clients/series/series.h"
 
@@ -42,7 +41,7 @@ void series_judge_backup(struct series_clients *s, struct image *m, uint64_t sin
     omap_each(item, &m->objects) {
         struct object o;
         if (object_of_row(item.value, &o) == STATUS_OK && o.type == OBJECT_TYPE_TIMESERIES) {
-            s->queued += ts_facts_of(&o).has_queue ? 1 : 0;
+            s->queued += item.key.data[0] == DATABASE_MARKS ? 1 : 0;
             s->paged += object_has_pages(&o) ? 1 : 0;
         }
     }

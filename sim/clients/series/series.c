@@ -13,7 +13,7 @@
 #define SAMPLES_MAX 1500u /* All of them must fit into the smallest buffers. */
 #define FINAL_FAMILIES 5u
 #define NAME_BYTES 32u
-/* Other nodes take over from a courier after a second. */
+/* A courier repeats a failed step after a second. */
 #define CUT_US_MIN (1200 * MS_US)
 #define CUT_US_MAX (2500 * MS_US)
 

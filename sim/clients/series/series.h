@@ -15,7 +15,7 @@
 
 struct series_clients {
     struct tally checked; /* batches */
-    uint64_t queued;      /* sources that had a queue in a backup or a moment */
+    uint64_t queued;      /* queues in a backup or a moment */
     uint64_t paged;       /* series that had pages there */
     /* private */
     bool is_on;

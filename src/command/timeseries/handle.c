@@ -37,6 +37,7 @@ void ts_handle_open(struct ts_handle *h, struct command_call *call, struct bytes
         pages_fail(&h->tree.pages, status);
     }
     ts_open(&h->series, &h->tree);
+    h->series.database = call->database;
 }
 
 void ts_handle_close(struct ts_handle *h)
@@ -57,14 +58,23 @@ enum command_result ts_conclude(struct command_call *call,
     return error != NULL ? command_fail(call, error) : COMMAND_DONE;
 }
 
+/* Returns NULL, or the error. */
+static const char *seal(struct timeseries *s)
+{
+    ts_seal(s);
+    return s->is_overfull ? "TRYAGAIN too many buckets of a series wait for the destination of a "
+                            "rule; nothing was changed"
+                          : NULL;
+}
+
 enum command_result ts_finish(struct ts_handle *h, struct command_call *call, const char *error)
 {
     if (error == NULL && writes(call)) {
-        ts_seal(&h->series);
+        error = seal(&h->series);
     }
     enum command_result result = ts_conclude(call, tree_status(&h->tree), h->reply_before, error);
     if (result == COMMAND_DONE && writes(call)) {
-        tree_save(&h->tree);
+        ts_save(&h->series);
     }
     ts_handle_close(h);
     return result;
@@ -88,7 +98,8 @@ struct ts_handle *ts_batch_get(struct ts_batch *b, struct bytes key)
     if (!is_open) {
         omap_put_pointer(&b->open, key, h);
         ts_handle_open(h, b->call, key);
-        pages_afford(&h->tree.pages, b->open.count * (sizeof *h + LIMIT_PAGE_BYTES));
+        b->trees += 1 + h->series.rule_count;
+        pages_afford(&h->tree.pages, b->trees * (sizeof *h + LIMIT_PAGE_BYTES));
     }
     (void)pages_spend(&h->tree.pages, is_open ? WORK_SEEK : WORK_PAGE);
     b->status = tree_status(&h->tree);
@@ -100,7 +111,7 @@ enum command_result ts_batch_finish(struct ts_batch *b, const char *error)
     omap_each(item, &b->open) {
         struct ts_handle *h = omap_pointer_of(&item);
         if (error == NULL && b->status == STATUS_OK) {
-            ts_seal(&h->series);
+            error = seal(&h->series);
         }
         b->status = b->status == STATUS_OK ? tree_status(&h->tree) : b->status;
     }
@@ -108,7 +119,7 @@ enum command_result ts_batch_finish(struct ts_batch *b, const char *error)
     omap_each(item, &b->open) {
         struct ts_handle *h = omap_pointer_of(&item);
         if (result == COMMAND_DONE) {
-            tree_save(&h->tree);
+            ts_save(&h->series);
         }
         ts_handle_close(h);
         mem_free(h);

@@ -55,6 +55,7 @@ static inline const char *ts_require(const struct ts_handle *h)
 struct ts_batch {
     struct command_call *call;
     struct omap open; /* key → a pointer to its handle */
+    uint64_t trees;   /* those of the open series, and of the queues that they may open */
     enum status status;
     size_t reply_before;
 };

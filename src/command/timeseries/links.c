@@ -1,19 +1,32 @@
 /* The commands that create and delete rules, and those with which a courier moves their buckets. */
 #include "command/timeseries/links.h"
 
+#include "command/keys/scan.h"
 #include "command/script/script.h"
+#include "model/keyspace/type.h"
 
-/* A peek gives each further rule only one change once it has so many bytes. */
+/* A limited peek gives each further queue only one change once it has so many bytes. */
 #define PEEK_BYTES (4u * MIB)
 
 #define BOTH_KEYS .keys = {.first = 1, .last = 2, .step = 1, .access = "RW access update"}
-#define KEYS_WITH_BYTES(first_, access_) .keys = {(first_), -1, 2, .access = (access_)}
+#define KEYS_WITH_BYTES .keys = {1, -1, 2, .access = "RW update"}
 
 static enum command_result createrule_run(struct command_call *call);
 static enum command_result deleterule_run(struct command_call *call);
 static enum command_result peek_run(struct command_call *call);
 static enum command_result deliver_run(struct command_call *call);
 static enum command_result receive_run(struct command_call *call);
+static enum command_result queues_run(struct command_call *call);
+
+static uint8_t peek_database_of(const struct bytes *args,
+                                size_t arg_count,
+                                size_t arg,
+                                uint8_t selected)
+{
+    (void)args;
+    (void)arg_count;
+    return arg % 2 == 1 ? DATABASE_MARKS : selected;
+}
 
 const struct command command_table_timeseries_links[] = {
     {
@@ -35,15 +48,17 @@ const struct command command_table_timeseries_links[] = {
         BOTH_KEYS,
         .flags = COMMAND_WRITE | COMMAND_REWRITES,
         .handler = deleterule_run,
+        .uses_queues = true,
         .arity = 3,
         .syntax = "source:key destination:key",
         .complexity = "O(1)",
     },
     {
-        /* TSPEEK most <key id> ... has each key's parcels: that of the rule, or without id all. */
+        /* TSPEEK most <source queue> ... has a parcel, or no bytes, for each queue. */
         TS_COMMAND("tspeek", "Read the queues of rules"),
         TS_INTERNAL(PEEK, COMMAND_READ),
-        KEYS_WITH_BYTES(2, "RO access"),
+        .keys = {2, -1, 1, .access = "RO access"},
+        .database_of = peek_database_of,
         .handler = peek_run,
         .arity = -4,
     },
@@ -51,7 +66,7 @@ const struct command command_table_timeseries_links[] = {
         /* TSDELIVER <key parcel> ... has a receipt for each. */
         TS_COMMAND("tsdeliver", "Store the buckets of rules in their destinations"),
         TS_INTERNAL(DELIVER, COMMAND_WRITE | COMMAND_REWRITES),
-        KEYS_WITH_BYTES(1, "RW update"),
+        KEYS_WITH_BYTES,
         .handler = deliver_run,
         .arity = -3,
     },
@@ -59,9 +74,22 @@ const struct command command_table_timeseries_links[] = {
         /* TSRECEIVE <key receipts> ... has an empty string for each. */
         TS_COMMAND("tsreceive", "Remove delivered buckets from their queues"),
         TS_INTERNAL(RECEIVE, COMMAND_WRITE | COMMAND_REWRITES | COMMAND_QUIET),
-        KEYS_WITH_BYTES(1, "RW update"),
+        KEYS_WITH_BYTES,
         .handler = receive_run,
+        .uses_queues = true,
         .arity = -3,
+    },
+    {
+        /* TSQUEUES cursor answers as a step of SCAN does. */
+        TS_COMMAND("tsqueues", "List the queues of rules in one group"),
+        .id = COMMAND_ID_TS_QUEUES,
+        .semantics = 1,
+        .policy = COMMAND_ALL_GROUPS,
+        .merge = COMMAND_MERGE_SUM,
+        .flags = COMMAND_READ | COMMAND_INTERNAL,
+        .is_forwarded = true,
+        .handler = queues_run,
+        .arity = 2,
     },
     {.name = NULL},
 };
@@ -92,28 +120,28 @@ static void other_close(struct other_end *o, struct timeseries *own)
     blob_unref(o->key);
 }
 
-/* Returns NULL unless the source has a rule that leads to the series. */
+/* Returns NULL if the source has neither a rule that leads to the series nor has left a queue. */
 static const struct ts_parcel *peek_all(struct ts_inflow *inflow,
                                         struct timeseries *source,
                                         struct timeseries *s)
 {
-    const struct ts_rule *rule = ts_rule_between(source, s);
-    if (rule == NULL) {
-        return NULL;
-    }
-    ts_peek(source, rule, UINT64_MAX, &inflow->bytes);
+    struct ts_queue_name name =
+        ts_queue_name(source->database, source->tree->pages.key, s->source_id);
+    inflow->has_rule = ts_rule_between(source, s) != NULL;
+    ts_peek(source, &name, UINT64_MAX, &inflow->bytes);
     struct decoder d = decoder_of(buf_bytes(&inflow->bytes));
     bool is_read = ts_parcel_read(decode_sized(&d), &inflow->parcel);
     inflow->parcel.is_partial = true; /* The running transaction may queue further changes. */
     return is_read ? &inflow->parcel : NULL;
 }
 
+/* The source is read even if only its queue matters, because its lock guards that (SERIES-5). */
 const struct ts_parcel *ts_inflow_open(struct ts_inflow *inflow,
                                        struct command_call *call,
                                        struct timeseries *s)
 {
     struct other_end source;
-    inflow->bytes = buf_empty(BUF_UNBOUNDED);
+    *inflow = (struct ts_inflow){.bytes = buf_empty(BUF_UNBOUNDED)};
     struct bytes name = s->source_id != 0 ? ts_source_of(s) : (struct bytes){0};
     if (s->source_id == 0 || !ts_is_good(s)) {
         return NULL;
@@ -179,7 +207,7 @@ void ts_settle_links(struct command_call *call, struct timeseries *s)
 {
     struct ts_inflow inflow;
     const struct ts_parcel *parcel = ts_inflow_open(&inflow, call, s);
-    if (s->source_id != 0 && (parcel == NULL || !ts_deliver(s, parcel))) {
+    if (s->source_id != 0 && (parcel == NULL || !ts_deliver(s, parcel) || !inflow.has_rule)) {
         ts_drop_source(s);
     }
     ts_inflow_close(&inflow);
@@ -256,8 +284,9 @@ static enum command_result deleterule_run(struct command_call *call)
     if (error == NULL && b.status == STATUS_OK) {
         struct timeseries *source = &ends[0]->series;
         struct timeseries *destination = &ends[1]->series;
-        const struct ts_parcel *parcel = peek_all(&inflow, source, destination);
-        if (parcel != NULL && ts_deliver(destination, parcel)) {
+        const struct ts_parcel *parcel =
+            destination->source_id != 0 ? peek_all(&inflow, source, destination) : NULL;
+        if (parcel != NULL && inflow.has_rule && ts_deliver(destination, parcel)) {
             ts_drop_rule(source, ts_find_rule(source, parcel->id));
             ts_drop_source(destination);
             (void)command_ok(call);
@@ -281,16 +310,12 @@ static enum command_result peek_run(struct command_call *call)
     resp_write_array(call->reply, call->arg_count / 2 - 1);
     for (size_t at = 2; at + 1 < call->arg_count && status == STATUS_OK; at += 2) {
         struct ts_handle h;
-        struct decoder wanted = decoder_of(call->args[at + 1]);
-        uint64_t id = decode_u64(&wanted);
+        struct ts_queue_name name;
         buf_clear(&parcels, SIZE_MAX);
         ts_handle_open(&h, call, call->args[at]);
-        for (uint32_t i = 0; i < h.series.rule_count; i++) {
-            const struct ts_rule *rule = &h.series.rules[i];
-            bool is_full = call->reply->size - reply_before + parcels.size > PEEK_BYTES;
-            if (id != 0 ? rule->id == id : rule->queued > 0) {
-                ts_peek(&h.series, rule, id == 0 && is_full ? 1 : most, &parcels);
-            }
+        if (ts_queue_name_read(call->args[at + 1], &name)) {
+            bool is_full = most < UINT64_MAX && call->reply->size - reply_before > PEEK_BYTES;
+            ts_peek(&h.series, &name, is_full ? 1 : most, &parcels);
         }
         (void)pages_spend(&h.tree.pages, WORK_PAGE + parcels.size);
         resp_write_bulk(call->reply, buf_bytes(&parcels));
@@ -301,7 +326,11 @@ static enum command_result peek_run(struct command_call *call)
     return status == STATUS_OK ? COMMAND_DONE : command_stop(call, status, reply_before);
 }
 
-static enum command_result deliver_run(struct command_call *call)
+/* Runs a command whose keys are each followed by bytes. `take` writes the reply for one of them. */
+static enum command_result run_pairs(struct command_call *call,
+                                     bool (*take)(struct timeseries *s,
+                                                  struct bytes bytes,
+                                                  struct buf *reply))
 {
     struct ts_batch b;
     struct ts_handle *h = NULL;
@@ -309,29 +338,56 @@ static enum command_result deliver_run(struct command_call *call)
     resp_write_array(call->reply, call->arg_count / 2);
     for (size_t at = 1; at + 1 < call->arg_count && (h = ts_batch_get(&b, call->args[at])) != NULL;
          at += 2) {
-        struct ts_parcel parcel;
-        uint8_t receipt[TS_RECEIPT_BYTES];
-        if (!ts_parcel_read(call->args[at + 1], &parcel)) {
+        if (!take(&h->series, call->args[at + 1], call->reply)) {
             return ts_batch_finish(&b, "ERR a parcel makes no sense");
         }
-        put_u64_le(receipt, parcel.id);
-        put_u64_le(receipt + sizeof parcel.id,
-                   ts_deliver(&h->series, &parcel) ? ts_parcel_last(&parcel) : TS_RECEIPT_VOID);
-        resp_write_bulk(call->reply, bytes_of(receipt, sizeof receipt));
     }
     return ts_batch_finish(&b, NULL);
 }
 
+static bool deliver_one(struct timeseries *s, struct bytes bytes, struct buf *reply)
+{
+    struct ts_parcel parcel;
+    uint8_t receipt[TS_RECEIPT_BYTES];
+    if (!ts_parcel_read(bytes, &parcel)) {
+        return false;
+    }
+    put_u64_le(receipt, parcel.id);
+    put_u64_le(receipt + sizeof parcel.id,
+               ts_deliver(s, &parcel) ? ts_parcel_last(&parcel) : TS_RECEIPT_VOID);
+    resp_write_bulk(reply, bytes_of(receipt, sizeof receipt));
+    return true;
+}
+
+static bool receive_one(struct timeseries *s, struct bytes receipts, struct buf *reply)
+{
+    ts_receive(s, receipts);
+    resp_write_bulk_text(reply, "");
+    return true;
+}
+
+static enum command_result deliver_run(struct command_call *call)
+{
+    return run_pairs(call, deliver_one);
+}
+
 static enum command_result receive_run(struct command_call *call)
 {
-    struct ts_batch b;
-    struct ts_handle *h = NULL;
-    ts_batch_init(&b, call);
-    resp_write_array(call->reply, call->arg_count / 2);
-    for (size_t at = 1; at + 1 < call->arg_count && (h = ts_batch_get(&b, call->args[at])) != NULL;
-         at += 2) {
-        ts_receive(&h->series, call->args[at + 1]);
-        resp_write_bulk_text(call->reply, "");
-    }
-    return ts_batch_finish(&b, NULL);
+    return run_pairs(call, receive_one);
+}
+
+static enum command_result queues_run(struct command_call *call)
+{
+    struct bytes args[] = {bytes_of_text("scan"),
+                           call->args[1],
+                           bytes_of_text("COUNT"),
+                           bytes_of_text("4096"),
+                           bytes_of_text("TYPE"),
+                           bytes_of_text(type_ops(OBJECT_TYPE_TIMESERIES)->name)};
+    struct command_call scan = *call;
+    scan.command = command_by_id(COMMAND_ID_SCAN);
+    scan.args = args;
+    scan.arg_count = COUNT_OF(args);
+    view_select(call->view, DATABASE_MARKS);
+    return scan.command->handler(&scan);
 }

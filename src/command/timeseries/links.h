@@ -8,9 +8,11 @@
 struct ts_inflow {
     struct ts_parcel parcel;
     struct buf bytes;
+    bool has_rule; /* Otherwise the rule is void, and the parcel is what its source has left. */
 };
 
-/* Returns NULL if the series has no source, or its rule is void. A failure sticks in the series. */
+/* Returns NULL if the series has no source, or that has nothing for it. A failure sticks in the
+ * series. */
 const struct ts_parcel *ts_inflow_open(struct ts_inflow *inflow,
                                        struct command_call *call,
                                        struct timeseries *s);

@@ -47,6 +47,7 @@ const struct command command_table_timeseries_write[] = {
         TS_KEY("RW insert"),
         GROWS,
         .handler = add_run,
+        .uses_queues = true,
         .arity = -4,
         .syntax = "key timestamp value:double " OPTIONS_SYNTAX " [ON_DUPLICATE once]" LABELS_SYNTAX,
         .complexity = ADD_COMPLEXITY,
@@ -60,6 +61,7 @@ const struct command command_table_timeseries_write[] = {
         .keys = {.first = 1, .last = -1, .step = 3, .access = "RW insert"},
         GROWS,
         .handler = madd_run,
+        .uses_queues = true,
         .arity = -4,
         .syntax = "<key timestamp value:double> ...",
         .complexity = "That of TS.ADD for each sample",
@@ -70,6 +72,7 @@ const struct command command_table_timeseries_write[] = {
         TS_KEY("RW access update"),
         GROWS,
         .handler = increment_run,
+        .uses_queues = true,
         .arity = -3,
         .syntax = "key addend:double [TIMESTAMP timestamp] " OPTIONS_SYNTAX LABELS_SYNTAX,
         .complexity = ADD_COMPLEXITY,
@@ -80,6 +83,7 @@ const struct command command_table_timeseries_write[] = {
         TS_KEY("RW access update"),
         GROWS,
         .handler = increment_run,
+        .uses_queues = true,
         .arity = -3,
         .syntax = "key subtrahend:double [TIMESTAMP timestamp] " OPTIONS_SYNTAX LABELS_SYNTAX,
         .complexity = ADD_COMPLEXITY,
@@ -90,6 +94,7 @@ const struct command command_table_timeseries_write[] = {
         TS_KEY("RW delete"),
         .flags = COMMAND_WRITE | COMMAND_FREES | COMMAND_REWRITES,
         .handler = del_run,
+        .uses_queues = true,
         .arity = 4,
         .syntax = "key from to",
         .complexity = "O(N) where N is the number of samples that are deleted",
@@ -295,10 +300,6 @@ static enum command_result create_run(struct command_call *call)
 
 /* ---- adding ---------------------------------------------------------------------------------- */
 
-#define QUEUE_FULL                                                                                 \
-    "TRYAGAIN too many buckets of this series wait for the destination of a rule; nothing was "    \
-    "changed"
-
 static const char *read_time(const struct command_call *call, struct bytes text, uint64_t *out_time)
 {
     int64_t negative = 0;
@@ -338,8 +339,6 @@ static const char *add(struct command_call *call,
 {
     if (is_ignored(s, sample, policy)) {
         sample.time = s->newest.time;
-    } else if (!ts_has_room(s)) {
-        return QUEUE_FULL;
     } else {
         enum ts_outcome outcome = ts_add(s, sample, policy, call->now_ms);
         if (outcome != TS_STORED) {
@@ -422,9 +421,12 @@ static enum command_result madd_run(struct command_call *call)
          at += 3) {
         struct ts_sample sample;
         const char *error = read_sample(call, at + 1, &sample);
-        if (b.open.count > LIMIT_SERIES_MADD_KEYS) {
+        if (b.open.count > LIMIT_SERIES_MADD_KEYS ||
+            b.trees > 4 * (uint64_t)LIMIT_SERIES_MADD_KEYS) {
             _Static_assert(LIMIT_SERIES_MADD_KEYS == 65536, "the text has that number");
-            return ts_batch_finish(&b, TS_ERROR("TS.MADD may name at most 65536 series"));
+            return ts_batch_finish(
+                &b,
+                TS_ERROR("TS.MADD may name at most 65536 series, or 262144 with their rules"));
         }
         if (error == NULL) {
             error = h->series.exists ? add(call, &h->series, sample, h->series.settings.policy)
@@ -446,7 +448,7 @@ static enum command_result del_run(struct command_call *call)
         return command_fail(call, error);
     }
     ts_handle_open(&h, call, call->args[1]);
-    error = ts_has_room(&h.series) ? ts_require(&h) : QUEUE_FULL;
+    error = ts_require(&h);
     if (error == NULL) {
         resp_write_integer(call->reply, (int64_t)ts_delete(&h.series, span, call->now_ms));
     }

@@ -76,9 +76,6 @@ static void reroute(struct router *r, struct router_request *request)
 bool router_reroute_pipeline(struct router *r, struct router_pipeline *pipeline)
 {
     struct router_request *first = router_request_of(pipeline->queue.next);
-    if (!first->is_barrier && first->subrequest->asks_for_gateway) {
-        return true;
-    }
     if (!is_outdated(first)) {
         return false;
     }

@@ -12,6 +12,7 @@
  *     kind      the queue begins with                  what it gains
  *     RIDERS    only small reads, for a replica here   All but the first need no subrequest.
  *     MOVED     a command that a split has divided     Its owner plans it anew, in its place.
+ *               or a read that its group has sent back It is combined with those behind it, if any.
  *     BY_KEY    commands that need order by key only   All groups work at once, without a vote.
  *     COMBINED  three rounds of work, or a vote        One vote serves them and other pipelines.
  *               or reads whose span was cut            At a distance, no busy key costs a round.
@@ -78,6 +79,11 @@ static bool has_riders(const struct router *r, const struct router_request *firs
 
 /* ---- combinations ---------------------------------------------------------------------------- */
 
+static bool asks_for_gateway(const struct router_request *q)
+{
+    return !q->is_barrier && q->subrequest->asks_for_gateway;
+}
+
 static struct round_candidate candidate_of(const struct router_request *q)
 {
     bool is_plain = !q->is_barrier && router_is_plain(q->subrequest);
@@ -89,6 +95,7 @@ static bool examine(const struct router *r,
                     struct round_candidate *out)
 {
     *out = candidate_of(q);
+    out->is_sent_back = asks_for_gateway(router_request_of(q->pipeline->queue.next));
     return r->combiner->examine(r->combiner_owner, q, out) &&
            (out->size.writes || !q->pipeline->is_paused);
 }
@@ -120,9 +127,10 @@ static bool choose_combined(const struct router *r,
                             const struct router_request *q,
                             struct round *out)
 {
+    bool is_sent_back = asks_for_gateway(q); /* So would the reads behind it be, one by one. */
     struct round round = {.count = 1,
                           .replaced = 1,
-                          .is_contended = q->pipeline->span.is_contended};
+                          .is_contended = q->pipeline->span.is_contended || is_sent_back};
     struct round_candidate last;
     if (r->combiner == NULL || (!q->is_barrier && behind(q) == NULL) ||
         router_prefers_stale(r, q) || !examine(r, q, &last) ||
@@ -139,10 +147,14 @@ static bool choose_combined(const struct router *r,
     uint32_t fetched_in_vain = 0;
     round.votes = votes_anyway ? 1 : 0;
     for (struct round_candidate c; goes_on && (q = behind(q)) != NULL && examine(r, q, &c);) {
+        if (is_sent_back && !c.is_plain_read) {
+            break;
+        }
         if (c.group == 0) {
             c.group = last.group; /* A script without keys can run wherever its neighbour does. */
         }
-        in_round = share_a_round(r, &last, &c, round.is_contended) ? in_round + 1 : 1;
+        bool is_apart = is_sent_back && q->command->follows_links;
+        in_round = !is_apart && share_a_round(r, &last, &c, round.is_contended) ? in_round + 1 : 1;
         reads = c.is_plain_read ? reads + 1 : 0;
         /* Commands that their groups can run are not dragged to the gateway in numbers. */
         fetched_in_vain = c.size.runs_here && round.size.runs_here ? 0 : fetched_in_vain + 1;
@@ -403,6 +415,9 @@ enum round_kind round_choose(struct router *r, struct router_pipeline *pipeline,
     router_create_deferred(r, pipeline);
     if (router_reroute_pipeline(r, pipeline)) {
         return ROUND_MOVED;
+    }
+    if (asks_for_gateway(first)) {
+        return choose_combined(r, first, out) ? ROUND_COMBINED : ROUND_MOVED;
     }
     if (router_choose_by_key(r, pipeline, out)) {
         return ROUND_BY_KEY;

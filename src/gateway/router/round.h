@@ -50,6 +50,7 @@ struct round {
 struct round_candidate {
     struct work_size size;
     uint32_t group;     /* the lowest of its groups; 0 for a script that declares no key */
+    bool is_sent_back;  /* The first of its queue is a read that asks for the gateway. */
     bool spans_groups;  /* It has further ones. */
     bool is_plain_read; /* It is no transaction, and so could be in a span. */
 };

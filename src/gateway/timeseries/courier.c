@@ -1,28 +1,28 @@
 /*
  * The courier moves the queued buckets of rules to their destinations
  * (keyspace/timeseries/rules.h). Each step may be repeated, by any node, so nothing here has to
- * survive. The node that leads a source's group goes at once. All others *watch* the source, and go
- * only if it is still queued after a while.
+ * survive. The node that leads a queue's group goes at once, and repeats what has failed.
  */
+#include "base/decimal.h"
+#include "base/level.h"
+#include "command/keys/scan.h"
 #include "gateway/timeseries/internal.h"
 #include "model/keyspace/timeseries/rules.h"
-#include "model/query/labels.h"
 
 /* Sources that close their buckets together are moved together. */
 #define GATHER_MS 2u
-#define WATCH_MS 1000u
-#define PASS_SOURCES_MAX 4096u
+#define RETRY_MS 1000u
+#define PASS_QUEUES_MAX 4096u
 #define COMMAND_KEYS_MAX 256u
 #define PARCEL_CHANGES_MAX 4096u
 
-/* The subject of each request is its source. */
+/* The subject of each request is the name of its queue. */
 struct moving {
     struct ts_outbox *outbox;
     uint8_t database;
     struct buf peeks;
     struct buf deliveries;
     struct buf receipts;
-    struct buf name;
 };
 
 static struct gateway_timeseries *service_of(const struct routine *routine)
@@ -30,22 +30,20 @@ static struct gateway_timeseries *service_of(const struct routine *routine)
     return routine_state(routine, &timeseries_service);
 }
 
-/* ---- one pass -----------------------------------------------------------------------------------
- */
+/* ---- one pass -------------------------------------------------------------------------------- */
 
-static bool take_parcels(struct routine *routine,
-                         const struct key_request *e,
-                         struct bytes parcels,
-                         void *ctx)
+static bool take_parcel(struct routine *routine,
+                        const struct key_request *e,
+                        struct bytes answer,
+                        void *ctx)
 {
     struct moving *m = ctx;
+    struct decoder d = decoder_of(answer);
+    struct bytes bytes = decode_sized(&d);
     struct ts_parcel parcel;
     (void)routine;
-    for (struct decoder d = decoder_of(parcels); d.rest.size > 0 && !d.has_failed;) {
-        struct bytes bytes = decode_sized(&d);
-        if (ts_parcel_read(bytes, &parcel)) {
-            key_requests_add(&m->deliveries, parcel.destination, bytes, blob_bytes(e->key));
-        }
+    if (ts_parcel_read(bytes, &parcel)) {
+        key_requests_add(&m->deliveries, parcel.destination, bytes, blob_bytes(e->subject));
     }
     return true;
 }
@@ -56,12 +54,15 @@ static bool take_receipt(struct routine *routine,
                          void *ctx)
 {
     struct moving *m = ctx;
+    struct ts_parcel parcel;
     (void)routine;
-    key_requests_add(&m->receipts, blob_bytes(e->subject), receipt, blob_bytes(e->subject));
+    if (ts_parcel_read(blob_bytes(e->argument), &parcel)) {
+        key_requests_add(&m->receipts, parcel.source, receipt, blob_bytes(e->subject));
+    }
     return true;
 }
 
-/* Runs the requests and clears them. The sources of those that fail are watched. */
+/* Runs the requests and clears them. The queues of those that fail are noted. */
 static void step(struct routine *routine,
                  struct moving *m,
                  struct scatter scatter,
@@ -75,139 +76,110 @@ static void step(struct routine *routine,
     key_requests_each(e, requests) {
         if (!is_good || !e->is_done) {
             reached("series: a bucket has to wait");
-            omap_put(&m->outbox->watched.sources,
-                     key_name(&m->name, m->database, blob_bytes(e->subject)),
-                     NULL);
+            ts_outbox_put(&m->outbox->failed, blob_bytes(e->subject));
         }
     }
     key_requests_clear(requests);
 }
 
-static bool leads(const struct routines *all, struct bytes key)
-{
-    uint32_t group = router_group_of_slot(all->router, slot_of_key(key));
-    return router_leader_of(all->router, group) == all->node;
-}
-
-/* Takes some sources of one database off the set. A queue that is not emptied is noted again. */
-static void move_some(struct routine *routine, struct omap *sources, bool only_as_leader)
+/*
+ * Takes some queues of one database off the set. One that is not emptied is noted again. Their
+ * sources are not known yet, so each queue stands in for its own.
+ */
+static void move_some(struct routine *routine, struct omap *queues)
 {
     uint8_t most[sizeof(uint64_t)];
     struct omap_item item;
     struct moving m = {.outbox = service_of(routine)->outbox};
-    m.peeks = m.deliveries = m.receipts = m.name = buf_empty(BUF_UNBOUNDED);
-    for (unsigned i = 0; i < PASS_SOURCES_MAX && omap_seek(sources, (struct bytes){0}, &item) &&
+    m.peeks = m.deliveries = m.receipts = buf_empty(BUF_UNBOUNDED);
+    for (unsigned i = 0; i < PASS_QUEUES_MAX && omap_seek(queues, (struct bytes){0}, &item) &&
                          (i == 0 || item.key.data[0] == m.database);
          i++) {
-        m.database = item.key.data[0];
-        struct bytes name = key_name(&m.name, m.database, bytes_from(item.key, 1));
-        struct bytes key = bytes_from(name, 1);
-        omap_remove(sources, name);
-        if (only_as_leader && !leads(routine->all, key)) {
-            omap_put(&m.outbox->watched.sources, name, NULL);
-        } else {
-            key_requests_add(&m.peeks, key, (struct bytes){0}, key);
-        }
+        struct blob *note = blob_copy(item.key);
+        struct bytes name = bytes_from(blob_bytes(note), 1);
+        m.database = note->data[0];
+        key_requests_add(&m.peeks, name, name, name);
+        omap_remove(queues, blob_bytes(note));
+        blob_unref(note);
     }
     put_u64_le(most, PARCEL_CHANGES_MAX);
     step(routine,
          &m,
          (struct scatter){COMMAND_ID_TS_PEEK,
                           .head = bytes_of(most, sizeof most),
-                          .take = take_parcels},
+                          .take = take_parcel},
          &m.peeks);
     step(routine, &m, (struct scatter){COMMAND_ID_TS_DELIVER, .take = take_receipt}, &m.deliveries);
     step(routine, &m, (struct scatter){COMMAND_ID_TS_RECEIVE, .take = NULL}, &m.receipts);
-    buf_deinit(&m.name);
 }
 
-/* Each node that has the parcel of a removed source delivers it, because those are rare. */
-static void deliver_rescued(struct routine *routine, const struct omap *parcels, uint8_t database)
+/* What is noted meanwhile waits for the next routine, so that no queue is passed for ever. */
+static void move_all(struct routine *routine, struct omap *set)
 {
-    struct scatter scatter = {COMMAND_ID_TS_DELIVER,
-                              database,
-                              .keys_max = COMMAND_KEYS_MAX,
-
-                              .goes_on = true};
-    struct buf requests = buf_empty(BUF_UNBOUNDED);
-    struct ts_parcel parcel;
-    omap_each(item, parcels) {
-        struct bytes bytes = bytes_from(item.key, 1);
-        if (item.key.data[0] == database && ts_parcel_read(bytes, &parcel)) {
-            key_requests_add(&requests, parcel.destination, bytes, item.key);
-        }
+    struct omap queues = *set;
+    *set = (struct omap){0};
+    while (queues.count > 0 && !routine->all->is_stopped &&
+           view_spend(&routine->view, WORK_SEEK * MIN(queues.count, PASS_QUEUES_MAX))) {
+        move_some(routine, &queues);
     }
-    bool is_good = scatter_run(routine, &scatter, &requests);
-    key_requests_each(e, &requests) {
-        if (!is_good || !e->is_done) {
-            omap_put(&service_of(routine)->outbox->watched.parcels, blob_bytes(e->subject), NULL);
-        }
-    }
-    key_requests_clear(&requests);
-}
-
-/* What is noted meanwhile waits for the next routine, so that no source is passed for ever. */
-static void move_all(struct routine *routine, struct ts_outbox_list *list, bool only_as_leader)
-{
-    struct ts_outbox_list taken = *list;
-    struct omap *sources = &taken.sources;
-    *list = (struct ts_outbox_list){0};
-    for (uint8_t database = 0; database < LIMIT_DATABASES && taken.parcels.count > 0; database++) {
-        deliver_rescued(routine, &taken.parcels, database);
-    }
-    while (sources->count > 0 && !routine->all->is_stopped &&
-           view_spend(&routine->view, WORK_SEEK * MIN(sources->count, PASS_SOURCES_MAX))) {
-        move_some(routine, sources, only_as_leader);
-    }
-    ts_outbox_list_deinit(&taken);
+    omap_deinit(&queues);
 }
 
 /* ---- routines -------------------------------------------------------------------------------- */
 
 static void run_courier(struct routine *routine)
 {
-    move_all(routine, &service_of(routine)->outbox->fresh, true);
+    move_all(routine, &service_of(routine)->outbox->fresh);
 }
 
-/* A node that starts has forgotten its outbox, so it watches each source of the index once. */
-static void recall(struct routine *routine, struct gateway_timeseries *g)
+/* Notes the queues that a group had before this node was elected. Returns false if that fails. */
+static bool recall(struct routine *routine, uint32_t group)
 {
-    struct buf text = buf_empty(BUF_UNBOUNDED);
-    struct omap sources = {0};
-    uint64_t total = 0;
-    routine_renew(routine);
-    labels_append_choice(&text, labels_tag_of_sources(g->recalled), true);
-    if (search_labels(routine, buf_bytes(&text), &sources, &total)) {
-        omap_each(item, &sources) {
-            omap_put(&g->outbox->watched.sources, key_name(&text, 0, item.key), NULL);
+    const struct router *router = routine->all->router;
+    struct scan_step step = {.cursor = 0};
+    struct resp_value name;
+    uint8_t digits[DECIMAL_BYTES];
+    do {
+        uint64_t from = step.cursor;
+        struct call_request request = {group,
+                                       COMMAND_ID_TS_QUEUES,
+                                       .args = {decimal_of_i64((int64_t)from, digits)}};
+        routine_renew(routine);
+        if (group > router_slots(router)->group_count || !router_is_steady(router, group) ||
+            !routine_ask_group(routine, &request) ||
+            !router_read_scan(buf_bytes(&routine->call.reply), from, &step)) {
+            return false;
         }
-        g->recalled++;
-    }
-    omap_deinit(&sources);
-    buf_deinit(&text);
+        while (resp_value_read(&step.keys, &name) == STATUS_OK) {
+            reached("series: a new leader finds a queue");
+            ts_outbox_put(&service_of(routine)->outbox->fresh, name.text);
+        }
+    } while (step.cursor != 0 &&
+             router_group_of_slot(router, (uint16_t)scan_cursor_slot(step.cursor)) == group);
+    return true;
 }
 
-static bool must_recall(const struct gateway_timeseries *g)
+static void run_retrier(struct routine *routine)
 {
-    return g->recalled < LABELS_SOURCE_TAGS && indexes_have_labels(g->indexes);
-}
-
-static void run_watcher(struct routine *routine)
-{
-    struct gateway_timeseries *g = service_of(routine);
-    move_all(routine, &g->outbox->watched, false);
-    if (!routine->all->is_stopped && must_recall(g)) {
-        recall(routine, g);
+    struct ts_outbox *outbox = service_of(routine)->outbox;
+    move_all(routine, &outbox->failed);
+    group_set_each(group, &outbox->unknown) {
+        group_set_put(&outbox->unknown, group, false);
+        if (routine->all->is_stopped || !recall(routine, group)) {
+            group_set_put(&outbox->unknown, group, true);
+        }
     }
 }
 
 void timeseries_flush(struct gateway_timeseries *g)
 {
-    if (!ts_outbox_list_is_empty(&g->outbox->fresh)) {
+    const struct ts_outbox *o = g->outbox;
+    if (o->fresh.count > 0) {
         routine_start_once(g->routines, &g->has_courier, run_courier, GATHER_MS);
     }
-    if (!g->has_watcher && (!ts_outbox_list_is_empty(&g->outbox->watched) || must_recall(g))) {
-        routine_start_once(g->routines, &g->has_watcher, run_watcher, WATCH_MS);
+    if (o->failed.count > 0 ||
+        (!group_set_is_empty(&o->unknown) && *g->routines->level >= LEVEL_MODULE_TYPES)) {
+        routine_start_once(g->routines, &g->has_retrier, run_retrier, RETRY_MS);
     }
 }
 

@@ -19,7 +19,7 @@ struct querying {
     struct ts_findings findings;
     struct buf reads;    /* requests for TSREAD */
     struct buf deferred; /* those that are asked again */
-    struct buf peeks;    /* requests for TSPEEK, whose subjects are the destinations */
+    struct buf peeks; /* requests for TSPEEK, whose subjects have two numbers and a destination */
     struct buf deliveries;
     struct buf scratch;
 };
@@ -107,7 +107,12 @@ static bool take_finding(struct routine *routine,
     if (kind == TS_FINDING_NEEDS_SOURCE) {
         reached("series: a query by labels meets a destination");
         struct bytes rule = decode_bytes(&d, 2 * sizeof(uint64_t));
-        key_requests_add(&q->peeks, d.rest, rule, blob_bytes(e->key));
+        struct ts_queue_name name =
+            ts_queue_name(routine->database, d.rest, d.has_failed ? 0 : get_u64_le(rule.data));
+        buf_clear(&q->scratch, SIZE_MAX);
+        buf_append_sized(&q->scratch, rule);
+        buf_append_bytes(&q->scratch, blob_bytes(e->key));
+        key_requests_add(&q->peeks, d.rest, ts_queue_key(&name), buf_bytes(&q->scratch));
         return true;
     }
     const char *error = ts_findings_add(&q->findings, blob_bytes(e->key), finding);
@@ -128,9 +133,10 @@ static bool take_parcel(struct routine *routine,
         key_requests_add(&q->deliveries, parcel.destination, bytes, (struct bytes){0});
     }
     buf_clear(&q->scratch, SIZE_MAX);
-    buf_append_bytes(&q->scratch, blob_bytes(e->argument));
+    struct decoder subject = decoder_of(blob_bytes(e->subject));
+    buf_append_bytes(&q->scratch, decode_sized(&subject));
     buf_append_bytes(&q->scratch, parcels);
-    key_requests_add(&q->reads, blob_bytes(e->subject), buf_bytes(&q->scratch), (struct bytes){0});
+    key_requests_add(&q->reads, subject.rest, buf_bytes(&q->scratch), (struct bytes){0});
     return true;
 }
 

@@ -5,14 +5,12 @@
 #include "gateway/search/search.h"
 #include "model/keyspace/timeseries/outbox.h"
 
-/* The owner sets the first three fields. */
+/* The owner sets the first two fields. */
 struct gateway_timeseries {
     struct routines *routines;
-    struct indexes *indexes;
     struct ts_outbox *outbox;
     bool has_courier;
-    bool has_watcher;
-    unsigned recalled; /* So many parts of the index have been searched for sources. */
+    bool has_retrier;
 };
 
 extern const struct service timeseries_service;

@@ -476,7 +476,20 @@ static bool lists_standby(const struct txn_plan *plan,
     return plan->has_walk && r->command_count == 1 && txn_reads_standby(m, r->commands[0].command);
 }
 
-/* One entry cannot have many keys, and only the gateway can let scripts see whole databases. */
+static bool follows_links(const struct txn_request *r)
+{
+    for (size_t i = 0; i < r->command_count; i++) {
+        if (r->commands[i].command->follows_links) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/*
+ * One entry cannot have many keys. Only the gateway can let scripts, and commands that follow
+ * links, see whole databases.
+ */
 static bool is_large(const struct txn_plan *plan,
                      const struct txn_manager *m,
                      const struct txn_request *r)
@@ -484,7 +497,8 @@ static bool is_large(const struct txn_plan *plan,
     uint64_t keys = r->watch_count + count_keys(r);
     return r->next_portion != NULL || txn_is_many(m, keys, LIMIT_DIRECT_KEYS) ||
            lists_standby(plan, m, r) ||
-           (plan->has_script && plan->has_whole && txn_has_level(m, LEVEL_LARGE));
+           (plan->has_whole && (plan->has_script || follows_links(r)) &&
+            txn_has_level(m, LEVEL_LARGE));
 }
 
 void plan_make_large(struct txn_plan *plan, struct txn_manager *m)

@@ -16,6 +16,11 @@ struct group_set {
 /* The body may change the set. */
 #define group_set_each(g, set) for (uint32_t g = 0; (g = (set)->after[g] - 1u) != UINT32_MAX; g++)
 
+static inline bool group_set_is_empty(const struct group_set *set)
+{
+    return set->after[0] == 0;
+}
+
 static inline void group_set_put(struct group_set *set, uint32_t group, bool is_member)
 {
     uint16_t old = set->after[group];

@@ -37,7 +37,8 @@ enum row_kind {
 #define ROW_GENERATION_BYTES 6u
 
 /* Behind the databases that clients can select and flush, a group has three of its own. */
-#define DATABASE_MARKS LIMIT_DATABASES /* the tokens that FENCEMIN has seen, by key */
+/* This has the tokens that FENCEMIN has seen, by key, and the queues of the rules of series. */
+#define DATABASE_MARKS LIMIT_DATABASES
 /* Here a lock's name has the tokens of its holders. The lock table supplies them; no row does. */
 #define DATABASE_HOLDERS (DATABASE_MARKS + 1u)
 /* No delta flushes that one, so a standby keeps the pages with a delta's changes there. */

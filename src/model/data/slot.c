@@ -57,3 +57,18 @@ uint16_t slot_of_key(struct bytes key)
     }
     return crc16(key) % SLOT_COUNT;
 }
+
+/* Running the CRC backwards gives its two bytes. Four CRCs have the slot, so braces can be avoided.
+ */
+void slot_tag(uint16_t slot, uint8_t out[SLOT_TAG_BYTES])
+{
+    uint32_t crc = slot;
+    do {
+        uint32_t x = crc;
+        for (unsigned bit = 0; bit < 16; bit++) {
+            x = (x & 1) != 0 ? (x ^ 0x11021) >> 1 : x >> 1;
+        }
+        memcpy(out, (uint8_t[]){'{', (uint8_t)(x >> 8), (uint8_t)x, '}'}, SLOT_TAG_BYTES);
+        crc += SLOT_COUNT;
+    } while (out[1] == '}' || out[2] == '}');
+}

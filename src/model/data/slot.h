@@ -29,4 +29,9 @@ static inline bool slot_range_has_border(struct slot_range range, uint32_t borde
 
 uint16_t slot_of_key(struct bytes key);
 
+#define SLOT_TAG_BYTES 4u
+
+/* Writes a hash tag with its braces. Any key that begins with it lies in the slot. */
+void slot_tag(uint16_t slot, uint8_t out[SLOT_TAG_BYTES]);
+
 #endif

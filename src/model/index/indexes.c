@@ -47,11 +47,6 @@ bool indexes_are_defined(const struct indexes *ix)
     return ix->catalog.count > (ix->has_labels ? 1u : 0u);
 }
 
-bool indexes_have_labels(const struct indexes *ix)
-{
-    return ix->has_labels;
-}
-
 void indexes_want_labels(struct indexes *ix)
 {
     if (!ix->has_labels) {
@@ -142,7 +137,7 @@ static bool is_relabeled(const struct view_change *change)
 {
     struct ts_facts old = ts_facts_of(change->old);
     struct ts_facts new = ts_facts_of(change->new);
-    return old.is_unknown || old.labels_hash != new.labels_hash || old.has_rules != new.has_rules;
+    return old.is_unknown || old.labels_hash != new.labels_hash;
 }
 
 static void on_changed(struct view_indexer *indexer, const struct view_change *change)

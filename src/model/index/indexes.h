@@ -48,7 +48,6 @@ bool indexes_are_any(const struct indexes *ix);
 bool indexes_are_defined(const struct indexes *ix);
 /* A node has the index of labels (query/labels.h) from its first use or its first label on. */
 void indexes_want_labels(struct indexes *ix);
-bool indexes_have_labels(const struct indexes *ix);
 /* Returns true if a job on this index would have to wait for a write-back. */
 bool indexes_lag(const struct indexes *ix, uint64_t id);
 /* Call it in each turn, before store_flush. Builds wait while the disk has no room to spare. */

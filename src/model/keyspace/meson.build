@@ -28,6 +28,7 @@ keyspace_lib = static_library(
         'timeseries/aggregate.c',
         'timeseries/chunk.c',
         'timeseries/outbox.c',
+        'timeseries/queue.c',
         'timeseries/rules.c',
         'timeseries/samples.c',
         'timeseries/series.c',

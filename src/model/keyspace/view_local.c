@@ -5,7 +5,6 @@
 #include "model/keyspace/bands.h"
 #include "model/keyspace/chores.h"
 #include "model/keyspace/history.h"
-#include "model/keyspace/timeseries/outbox.h"
 #include "model/keyspace/tree/tree.h"
 #include "model/keyspace/view_local_internal.h"
 
@@ -160,11 +159,7 @@ static void put_row(struct view_local *v,
         history_add_put(v, key, old, new);
     }
     bands_change(v, key, old, new);
-    bool is_series = new->type == OBJECT_TYPE_TIMESERIES;
-    if (is_series || (old != NULL && old->type == OBJECT_TYPE_TIMESERIES)) {
-        ts_outbox_note(v, key, old, new);
-    }
-    if (is_series || v->indexer->is_on) {
+    if (new->type == OBJECT_TYPE_TIMESERIES || v->indexer->is_on) {
         tell_indexer(v, key, old, new);
     }
     local_change_extent(v, key, old != NULL ? &old->extent : &no_extent, &new->extent);
@@ -203,9 +198,6 @@ static void remove_row(struct view_local *v,
         history_add_removal(v, key, old, cause);
     }
     bands_change(v, key, old, NULL);
-    if (old->type == OBJECT_TYPE_TIMESERIES) {
-        ts_outbox_note(v, key, old, NULL);
-    }
     if (v->indexer->is_on) {
         tell_indexer(v, key, old, NULL);
     }
@@ -355,6 +347,9 @@ static enum status local_get(struct view *view, struct bytes key, struct object 
 {
     struct view_local *v = local_of(view);
     struct object object;
+    if (v->space.database == DATABASE_MARKS && !view_local_keep(v, DATABASE_MARKS, key)) {
+        return STATUS_NOT_CACHED; /* A task has not kept a queue at its start (SERIES-5). */
+    }
     enum status s = view_local_find(v, key, &object);
     if (s == STATUS_NOT_FOUND && v->notes_changes) {
         note_change(v, deletions_last_moment(v->deletions, local_hash_of(v, key)));

@@ -23,8 +23,6 @@
 
 struct history;
 
-struct ts_outbox;
-
 struct view_change {
     struct bytes key;
     const struct object *old; /* Either of the two may be NULL. */
@@ -84,7 +82,6 @@ struct view_local {
     struct history *history;       /* If not NULL, it gets a record of each change (HISTORY-1). */
     uint64_t history_value_bytes;
     struct view_indexer *indexer; /* never NULL */
-    struct ts_outbox *outbox;     /* may be NULL */
     uint64_t page_bytes_told;     /* So much of page_bytes_put it has heard of. */
     /* This optional callback runs right before a page is written or deleted. */
     void (*page_changes)(void *owner, const struct page_name *name, struct bytes row_key);

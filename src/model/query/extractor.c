@@ -302,9 +302,6 @@ static void extract_labels(struct extractor *x,
         struct bytes name = decode_sized(&d);
         add_label(x, labels_tag_of(name, decode_sized(&d)));
     }
-    if (series.rule_count > 0) {
-        add_label(x, labels_tag_of_sources(slot_of_key(key)));
-    }
     ts_close(&series);
     tree_close(&tree);
 }

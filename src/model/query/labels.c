@@ -32,11 +32,6 @@ struct labels_tag labels_tag_of(struct bytes name, struct bytes value)
     return tag_of(prng_mix(ts_hash(name)) + ts_hash(value));
 }
 
-struct labels_tag labels_tag_of_sources(unsigned part)
-{
-    return tag_of(part % LABELS_SOURCE_TAGS);
-}
-
 void labels_append_choice(struct buf *query, struct labels_tag tag, bool is_first)
 {
     query->size -= is_first ? 0 : 1; /* That is the closing brace. */

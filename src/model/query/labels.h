@@ -10,8 +10,6 @@
 
 /* The ids of all other indexes are odd. */
 #define LABELS_INDEX_ID 2u
-/* Each source of a rule has one of so many tags, so that no search for them finds too many. */
-#define LABELS_SOURCE_TAGS 8u
 
 struct labels_tag {
     char text[2 * sizeof(uint64_t) + 1];
@@ -19,7 +17,6 @@ struct labels_tag {
 
 struct schema *labels_schema_create(void);
 struct labels_tag labels_tag_of(struct bytes name, struct bytes value);
-struct labels_tag labels_tag_of_sources(unsigned part);
 /* Adds a tag to a query: as a further choice of its last clause, or as the first of a new one. */
 void labels_append_choice(struct buf *query, struct labels_tag tag, bool is_first);
 

@@ -28,7 +28,6 @@ void shard_apply_init(struct shard *s)
     shard_view_init(s, &s->apply.view, s->state.databases);
     s->apply.view.operations = &s->state.operations;
     s->apply.view.page_changes = shard_page_changes;
-    s->apply.view.outbox = s->options.outbox;
     if (s->options.indexes != NULL) {
         s->apply.view.indexer = indexes_indexer(s->options.indexes);
     }

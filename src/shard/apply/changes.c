@@ -3,6 +3,7 @@
  * write set wait for its commit, and those of a vote for COMMIT. Nothing here is part of the
  * group's state, and no reply depends on it.
  */
+#include "model/keyspace/timeseries/outbox.h"
 #include "shard/apply/parts.h"
 #include "shard/txn/internal.h"
 
@@ -26,6 +27,10 @@ static void on_applied(struct view_observer *observer, const struct touch *t)
     struct shard *s = container_of(observer, struct shard_changes, direct.observer)->shard;
     if (t->database == DATABASE_ZNODES) {
         return; /* The tree has a feed of its own. */
+    }
+    if (t->database == DATABASE_MARKS && s->options.outbox != NULL &&
+        replica_is_leader(s->replica)) {
+        ts_outbox_note(s->options.outbox, t);
     }
     if (t->object != NULL && t->object->expires_ms != 0) {
         s->timed_databases |= 1u << t->database;

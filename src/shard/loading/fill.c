@@ -12,6 +12,7 @@
 #include "base/level.h"
 #include "base/protocol/resp_writer.h"
 #include "model/keyspace/chores.h"
+#include "model/keyspace/timeseries/rules.h"
 #include "model/keyspace/verify.h"
 #include "shard/standby/standby.h"
 
@@ -156,8 +157,11 @@ bool fill_fits_database(const struct fill *f, const struct backup_record *r)
                loading_owns_tree(&f->shard->state.load) && slot_of_key(r->key.name) == 0 &&
                r->object.expires_ms == 0 && r->object.fields.count == 0;
     }
+    struct ts_queue_name name;
+    bool is_queue =
+        r->object.type == OBJECT_TYPE_TIMESERIES && ts_queue_name_read(r->key.name, &name);
     return r->key.database != DATABASE_MARKS ||
-           (object_is_plain(&r->object) && r->object.expires_ms == 0);
+           ((object_is_plain(&r->object) || is_queue) && r->object.expires_ms == 0);
 }
 
 static bool take_object(struct fill *f, struct bytes *records, struct backup_record *out)

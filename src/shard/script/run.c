@@ -448,6 +448,7 @@ static enum command_result run_command(struct script_runner *runner, struct comm
     }
     if (w->changes != changes) {
         log_command(r, call);
+        r->batch->has_unlogged |= call->command->uses_queues; /* No compare covers those. */
     }
     if (r->added_bytes > 0 && (call->command->flags & COMMAND_COPIES) != 0 &&
         w->written_bytes > written_bytes) {

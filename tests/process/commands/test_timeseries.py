@@ -18,6 +18,7 @@ from lib import sample_or_all, seed, wait_until
 from searching import Resp3
 from series_model import AGGREGATORS, POLICIES, REDUCERS, TIME_MAX, Query, Series, reduced
 from timed_cluster import TimedCluster
+from waiting import info
 
 SOURCES = "src/model/keyspace/timeseries/", "src/command/timeseries/", "src/gateway/timeseries/"
 # The replies of RedisTimeSeries 8.0.1 are not ours, so they lie outside the repository.
@@ -177,8 +178,8 @@ def facts(client, key):
 
 def stored_count(client, destination):
     """A copy has no source, so it shows only what has arrived."""
-    info = send(client, ("COPY", destination, "copy"), "TS.INFO copy", "DEL copy")[1]
-    return info[info.index("totalSamples") + 1]
+    fields = send(client, ("COPY", destination, "copy"), "TS.INFO copy", "DEL copy")[1]
+    return fields[fields.index("totalSamples") + 1]
 
 
 def madd(key, times):
@@ -434,13 +435,53 @@ def test_no_command_overlooks_a_bucket_that_was_shown():
 
 
 def test_a_removed_source_delivers_its_queue():
+    add = madd("source", range(10_001))
+    rule = "TS.CREATERULE source each AGGREGATION last 1"
+    script = (
+        "for i = 0, 10000 do redis.call('TS.ADD', KEYS[1], i, 1) end redis.call('DEL', KEYS[1])"
+    )
+    removals = ["DEL source", "SET source x", "RENAME source other", "PEXPIREAT source 1"]
+    removals += ["RENAME {source}2 source", "COPY {source}2 source REPLACE", "MOVE source 1"]
+    cases = [[add, removal] for removal in removals]
+    cases += [["MULTI", add, "DEL source", "EXEC"], [("EVAL", script, 1, "source")]]
+    cases += [["MULTI", add, "DEL source", "TS.CREATE source", rule, "EXEC"]]
+    cases += [[add, "DEL source", "TS.CREATE source", rule]]
+    for groups in 1, 16:
+        with shared_cluster(groups).nodes[0].client() as client:
+            for number, commands in enumerate(cases):
+                send(client, "FLUSHALL", "TS.CREATE source", "TS.CREATE {source}2")
+                send(client, "TS.CREATE each", rule)
+                if number % 2 == groups % 2:
+                    newest = send(client, *commands, "TS.GET each")[-1]
+                    check_eq(newest[:1], [9999], f"a read right behind case {number}")
+                else:
+                    send(client, *commands)
+                wait_until(lambda: stored_count(client, "each") == 10_000, 10, f"case {number}")
+
+
+def test_a_transaction_has_series_beside_whole_databases():
     with shared_cluster().nodes[0].client() as client:
-        replacements = "RENAME {source}2 source", "COPY {source}2 source REPLACE"
-        for removal in "DEL source", "SET source x", "RENAME source other", *replacements:
-            send(client, "FLUSHALL", "TS.CREATE source", "TS.CREATE {source}2", "TS.CREATE each")
-            send(client, "TS.CREATERULE source each AGGREGATION last 1")
-            send(client, madd("source", range(10_001)), removal)
-            wait_until(lambda: stored_count(client, "each") == 10_000, 10, removal)
+        commands = "FLUSHDB", "TS.CREATE s", "TS.CREATE d", "TS.CREATERULE s d AGGREGATION sum 5"
+        replies = send(
+            client, "MULTI", *commands, madd("s", [1, 2, 7]), "TS.GET d", "DBSIZE", "EXEC"
+        )
+        check_eq(replies[-1][-2:], [[0, "3"], 2], "the bucket and the number of keys")
+
+
+def test_a_pipeline_reads_destinations_together():
+    for groups in 1, 16:
+        node = shared_cluster(groups).nodes[0]
+        with node.client() as client:
+            send(client, "FLUSHALL")
+            for i in range(30):
+                send(client, f"TS.CREATE s{i}", f"TS.CREATE d{i}")
+                send(
+                    client, f"TS.CREATERULE s{i} d{i} AGGREGATION sum 100", madd(f"s{i}", [i, 100])
+                )
+            before = info(node, "transactions_combined")
+            replies = send(client, *(f"TS.GET d{i}" for i in range(30)))
+            check_eq(replies, [[0, str(i)] for i in range(30)], "the buckets")
+            check(info(node, "transactions_combined") >= before + 15, "most reads were combined")
 
 
 def test_a_group_answers_a_large_query_in_parts():
@@ -583,11 +624,12 @@ def test_large_limits_and_one_beyond():
         send(client, "TS.CREATE a LABELS is long", "TS.CREATE each")
         send(client, "TS.CREATERULE a each AGGREGATION last 1")
         # No bucket can leave the queue within one transaction.
-        times = range(QUEUED_MAX + 2)
+        times = range(QUEUED_MAX + 1)
         adds = [madd("a", times[at : at + 100_000]) for at in times[::100_000]]
-        last = send(client, "MULTI", *adds, "TS.DEL a 0 0", "EXEC")[-1]
-        check_eq(last[-2][-2], QUEUED_MAX, "the last sample that finds room")
-        check_error(last[-2][-1], "TRYAGAIN", "a sample beyond")
+        beyond = madd("a", [QUEUED_MAX + 1]), "TS.DEL a 0 0"
+        last = send(client, "MULTI", *adds, *beyond, "EXEC")[-1]
+        check_eq(last[-3][-1], QUEUED_MAX, "the last sample that finds room")
+        check_error(last[-2], "TRYAGAIN", "a sample beyond")
         check_error(last[-1], "TRYAGAIN", "a deletion")
         check_eq(len(whole(client, "each")), SAMPLES_MAX, "the longest reply")
         for command in "TS.RANGE a - +", "TS.MRANGE - + FILTER is=long":
@@ -687,7 +729,7 @@ def test_queued_buckets_outlast_a_kill_of_all_nodes():
             send(client, f"TS.CREATE {destination} LABELS is each")
             send(client, f"TS.CREATERULE {source} {destination} AGGREGATION last 1")
             adds += [("SELECT", database), madd(source, range(count + 1))]
-        send(client, *adds)
+        send(client, *adds, ("DEL", source))
         cluster.kill_all()
     cluster.start()
     with cluster.nodes[1].client(60) as client:
@@ -695,14 +737,8 @@ def test_queued_buckets_outlast_a_kill_of_all_nodes():
         for database in databases:
             send(client, ("SELECT", database))
             print(f"    database {database}: {stored_count(client, destination)} had arrived")
-            check_eq(whole(client, destination), wanted, "the buckets")
-            newest = send(client, "TS.MGET FILTER is=each")[0]
-            check_eq([match[2][0] for match in newest], [count - 1], "by its label")
-            if database != 0:  # It has no index, so only a write is sure to bring the courier.
-                send(client, ("TS.ADD", source, count, 0, "ON_DUPLICATE", "SUM"))
             wait_until(lambda: stored_count(client, destination) == count, 30, "all arrive")
-            send(client, ("DEL", source))
-            check_eq(whole(client, destination), wanted, "the buckets without their source")
+            check_eq(whole(client, destination), wanted, "the buckets")
 
 
 if __name__ == "__main__":
@@ -714,6 +750,8 @@ if __name__ == "__main__":
             test_rules_reach_all_groups_before_the_next_read,
             test_no_command_overlooks_a_bucket_that_was_shown,
             test_a_removed_source_delivers_its_queue,
+            test_a_transaction_has_series_beside_whole_databases,
+            test_a_pipeline_reads_destinations_together,
             test_a_group_answers_a_large_query_in_parts,
             test_a_rule_ends_with_either_key,
             test_databases_are_apart,

@@ -51,6 +51,13 @@ static inline enum status delete_row(struct view *v, struct bytes key)
     return put_row(v, key, NULL);
 }
 
+/* All databases share the rows. */
+static inline void select_nothing(struct view *v, uint8_t database)
+{
+    (void)v;
+    (void)database;
+}
+
 static inline void begin(void)
 {
     world = (struct world){0};
@@ -58,6 +65,7 @@ static inline void begin(void)
     world.ops = *world.p.view.ops;
     world.ops.get = get_row;
     world.ops.put = put_row;
+    world.ops.select = select_nothing;
     world.ops.delete = delete_row;
     world.p.view.ops = &world.ops;
     omap_init(&world.rows);

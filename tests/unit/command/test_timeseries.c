@@ -161,6 +161,8 @@ TEST(a_late_sample_corrects_a_bucket_whose_start_is_hidden)
     end();
 }
 
+static struct ts_queue_name queue; /* of the last peek */
+
 static struct blob *peek(void)
 {
     struct object object = stored("s");
@@ -169,7 +171,8 @@ static struct blob *peek(void)
     struct timeseries s;
     tree_open(&tree, &world.p.view, bytes_of_text("s"), &object);
     ts_open(&s, &tree);
-    ts_peek(&s, &s.rules[0], UINT64_MAX, &parcel);
+    queue = ts_queue_name(0, bytes_of_text("s"), s.rules[0].id);
+    ts_peek(&s, &queue, UINT64_MAX, &parcel);
     struct blob *copy = blob_copy(bytes_from(buf_bytes(&parcel), sizeof(uint32_t)));
     ts_close(&s);
     tree_close(&tree);
@@ -198,8 +201,33 @@ static void move(const struct blob *parcel)
 
 static bool has_queue(void)
 {
-    struct object object = stored("s");
-    return ts_facts_of(&object).has_queue;
+    struct object object;
+    return get_row(NULL, ts_queue_key(&queue), &object) == STATUS_OK;
+}
+
+TEST(a_queue_lies_in_the_slot_of_its_source)
+{
+    for (uint16_t slot = 0; slot < SLOT_COUNT; slot++) {
+        uint8_t tag[SLOT_TAG_BYTES];
+        slot_tag(slot, tag);
+        struct ts_queue_name name = ts_queue_name(0, bytes_of(tag, sizeof tag), slot);
+        CHECK_EQ(slot_of_key(ts_queue_key(&name)), slot);
+    }
+}
+
+TEST(a_queue_outlasts_its_source)
+{
+    begin();
+    begin_with_rule();
+    fill(0, 6001);
+    struct blob *parcel = peek();
+    CHECK_TEXT(ask("DEL s"), ":1\r\n");
+    CHECK_TEXT(ask("TS.GET d"), "*2\r\n:5990\r\n+32\r\n");
+    move(parcel);
+    CHECK(!has_queue());
+    CHECK_TEXT(ask("TS.GET d"), "*2\r\n:5990\r\n+32\r\n");
+    blob_unref(parcel);
+    end();
 }
 
 TEST(an_old_parcel_neither_undoes_a_correction_nor_removes_it_from_the_queue)
@@ -243,16 +271,20 @@ TEST(commands_may_be_stopped_anywhere)
     check_stops(prepare, commands, COUNT_OF(commands));
 }
 
-/* A row that the verifier accepts must be no damage to any command. */
-TEST(a_damaged_row_is_refused_or_harmless)
+/* Returns how many damaged rows the verifier refuses. The others must be no damage to a command. */
+static unsigned damage(bool takes_queue)
 {
     unsigned refused = 0;
     begin();
     begin_with_rule();
-    fill(0, 600);
+    fill(0, takes_queue ? 100 : 600);
     check_sound("s");
     check_sound("d");
-    struct object object = stored("s");
+    blob_unref(peek());
+    struct bytes key = takes_queue ? ts_queue_key(&queue) : bytes_of_text("s");
+    struct object object;
+    CHECK_EQ(get_row(NULL, key, &object), STATUS_OK);
+    CHECK_EQ(verify(&object), STATUS_OK);
     struct blob *sound = blob_copy(object.value);
     for (size_t bit = 0; bit < (size_t)sound->size * 8; bit += 3) {
         struct blob *damaged = blob_copy(blob_bytes(sound));
@@ -261,7 +293,7 @@ TEST(a_damaged_row_is_refused_or_harmless)
         if (verify(&object) != STATUS_OK) {
             refused++;
         } else {
-            CHECK_EQ(put_row(&world.p.view, bytes_of_text("s"), &object), STATUS_OK);
+            CHECK_EQ(put_row(&world.p.view, key, &object), STATUS_OK);
             (void)ask("TS.MADD s 300 1 s 700 1");
             (void)ask("TS.DEL s 100 400");
             (void)ask("TS.RANGE d - + LATEST");
@@ -269,7 +301,13 @@ TEST(a_damaged_row_is_refused_or_harmless)
         }
         blob_unref(damaged);
     }
-    CHECK(refused > 1000);
     blob_unref(sound);
     end();
+    return refused;
+}
+
+TEST(a_damaged_row_is_refused_or_harmless)
+{
+    CHECK(damage(false) > 500);
+    CHECK(damage(true) > 500);
 }

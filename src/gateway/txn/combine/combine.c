@@ -448,7 +448,8 @@ static void carry(struct combination *c, bool is_contended)
     };
     txn_submit(k->m, &c->request);
     struct txn *t = c->request.txn;
-    ensure(t->plan.group_count > 1); /* Each member has several, so the carrier is a barrier. */
+    /* The carrier is a barrier, because each member has several groups or follows links. */
+    ensure(t->plan.group_count > 1 || t->plan.way == TXN_WAY_GATEWAY);
     t->observer = &c->observer;
     t->fetched.added_bytes = c->size.growth;
     c->expects_conflict = is_contended && is_worth_waiting(c, t);
@@ -662,7 +663,7 @@ static struct combination *combination_for(struct combiner *k, const struct memb
 static bool on_examine(void *owner, const struct router_request *request, struct round_candidate *c)
 {
     const struct combiner *k = owner;
-    return txn_combines(k->m) && member_examine(k->m, request, c);
+    return (txn_combines(k->m) || c->is_sent_back) && member_examine(k->m, request, c);
 }
 
 static bool on_add(void *owner, struct work_size *sum, const struct work_size *more)

@@ -102,7 +102,9 @@ void txn_fetch_look(struct txn *t, uint32_t place, bool is_scan, struct bytes bo
 
 void txn_fetch_ask(struct txn *t, uint32_t place, uint8_t database, struct bytes keys)
 {
-    t->stale.is_on &= database < LIMIT_DATABASES; /* A fence makes the whole script strict. */
+    /* A fence makes the whole script strict. What a plain read wants among the marks is a queue. */
+    t->stale.is_on &= database < LIMIT_DATABASES ||
+                      (database == DATABASE_MARKS && t->plan.is_reading && !t->plan.has_script);
     if (txn_large_has_locked(t, database)) {
         txn_fetch_look(t, place, false, keys);
     } else {

@@ -31,5 +31,30 @@ size_t ts_decode_item(struct tree *t,
 /* Removes at most so many chunks that nothing needs. Returns true if more are left. */
 bool ts_trim(struct timeseries *s, uint64_t most);
 void ts_raise_floor(struct timeseries *s);
+/* Works like ts_seal, but leaves the queues alone. */
+void ts_seal_annex(struct timeseries *s);
+/* These two each note one end of a rule. */
+void ts_add_rule(struct timeseries *s,
+                 uint64_t id,
+                 const struct ts_bucketing *bucketing,
+                 struct bytes destination);
+void ts_set_source(struct timeseries *s, uint64_t id, struct bytes source);
+
+/* These numbers are stored. */
+enum ts_change_kind {
+    TS_CHANGE_PUT,    /* `rest` has the bits of a value. */
+    TS_CHANGE_REMOVE, /* `rest` is the last time. */
+};
+
+struct ts_change {
+    enum ts_change_kind kind;
+    uint64_t time;
+    uint64_t rest;
+};
+
+/* queue.c: A failure of a queue sticks in its source. */
+void ts_enqueue(struct timeseries *source, const struct ts_rule *rule, struct ts_change change);
+void ts_queues_seal(struct timeseries *source);
+void ts_queues_close(struct timeseries *source);
 
 #endif

@@ -1,35 +1,25 @@
 /*
- * Each node notes in memory which of its series have queues, as it applies their changes. That is
- * only a hint for its courier (gateway/timeseries), because the queues themselves are in the rows.
- * But if a source is removed with its queue, the outbox is all that still has those buckets.
+ * A node notes in memory which queues of rules the groups that it leads have. That is only a hint
+ * for its courier (gateway/timeseries), because the queues themselves are rows.
  */
 #ifndef KEYSPACE_TIMESERIES_OUTBOX_H
 #define KEYSPACE_TIMESERIES_OUTBOX_H
 
-#include "model/keyspace/view_local.h"
+#include "base/omap.h"
+#include "model/data/group_set.h"
+#include "model/keyspace/view.h"
 
-/* The keys are names as from key_name, or for a parcel its database followed by its bytes. */
-struct ts_outbox_list {
-    struct omap sources;
-    struct omap parcels; /* of sources that are gone */
-};
-
-/* It may begin as all zeros. */
+/* It may begin as all zeros. The sets have the name of each queue behind its source's database. */
 struct ts_outbox {
-    struct ts_outbox_list fresh;
-    struct ts_outbox_list watched; /* These are left to another node for now, or have failed. */
+    struct omap fresh;
+    struct omap failed;
+    struct group_set unknown; /* These groups may have further queues from before an election. */
 };
 
-/* Call it before the row of a key changes that is a series, or was one. Either may be NULL. */
-void ts_outbox_note(struct view_local *v,
-                    struct bytes key,
-                    const struct object *old,
-                    const struct object *new);
-void ts_outbox_list_deinit(struct ts_outbox_list *list);
-
-static inline bool ts_outbox_list_is_empty(const struct ts_outbox_list *list)
-{
-    return list->sources.count + list->parcels.count == 0;
-}
+/* A leader calls this for each change in DATABASE_MARKS. */
+void ts_outbox_note(struct ts_outbox *outbox, const struct touch *touch);
+/* Adds the name of a queue to one of the two sets. It ignores any other bytes. */
+void ts_outbox_put(struct omap *set, struct bytes name);
+void ts_outbox_deinit(struct ts_outbox *outbox);
 
 #endif

@@ -1,25 +1,7 @@
 #include "base/mem.h"
 #include "model/keyspace/timeseries/internal.h"
 
-/* These numbers are stored. */
-enum change_kind {
-    CHANGE_PUT,    /* a time, and the bits of a value */
-    CHANGE_REMOVE, /* the first and the last time */
-};
-
-#define QUEUED_BYTES (TS_CHANGE_BYTES - sizeof(uint64_t))
-
 /* ---- queueing -------------------------------------------------------------------------------- */
-
-bool ts_has_room(const struct timeseries *s)
-{
-    for (uint32_t i = 0; i < s->rule_count; i++) {
-        if (s->rules[i].queued >= LIMIT_SERIES_QUEUED) {
-            return false;
-        }
-    }
-    return true;
-}
 
 /* Serials follow the time, so that an older copy of the source that takes its place goes on. */
 static void begin_changes(struct timeseries *s, uint64_t now_ms)
@@ -29,30 +11,13 @@ static void begin_changes(struct timeseries *s, uint64_t now_ms)
     }
 }
 
-static void enqueue(struct timeseries *s,
-                    struct ts_rule *r,
-                    enum change_kind kind,
-                    uint64_t time,
-                    uint64_t rest)
-{
-    struct ts_key key;
-    uint8_t change[QUEUED_BYTES];
-    struct encoder e = encoder_of(change, sizeof change);
-    encode_u8(&e, (uint8_t)kind);
-    encode_u64(&e, time);
-    encode_u64(&e, rest);
-    tree_insert_sorted(s->tree,
-                       &(struct item){ts_key(&key, TS_TAG_QUEUE, r->id, ++s->serial),
-                                      .value = bytes_of(change, sizeof change)});
-    r->queued++;
-}
-
 static void enqueue_bucket(struct timeseries *s,
                            struct ts_rule *r,
                            uint64_t time,
                            const struct ts_aggregate *a)
 {
-    enqueue(s, r, CHANGE_PUT, time, ts_bits_of(ts_aggregate_value(a, r->bucketing.aggregator)));
+    uint64_t bits = ts_bits_of(ts_aggregate_value(a, r->bucketing.aggregator));
+    ts_enqueue(s, r, (struct ts_change){TS_CHANGE_PUT, time, bits});
 }
 
 static struct ts_aggregate aggregate(struct timeseries *s,
@@ -124,7 +89,8 @@ static void follow_deletion(struct timeseries *s, struct ts_rule *r, struct ts_s
     bool has_lost_open = s->count == 0 || s->newest.time < last.from;
     uint64_t reopened =
         s->count > 0 ? ts_bucket_of(&r->bucketing, s->newest.time).from : first.from;
-    enqueue(s, r, CHANGE_REMOVE, has_lost_open ? MIN(reopened, first.from) : first.from, last.to);
+    uint64_t from = has_lost_open ? MIN(reopened, first.from) : first.from;
+    ts_enqueue(s, r, (struct ts_change){TS_CHANGE_REMOVE, from, last.to});
     if (has_lost_open) {
         r->aggregate = (struct ts_aggregate){0};
     }
@@ -155,8 +121,6 @@ uint64_t ts_delete(struct timeseries *s, struct ts_span span, uint64_t now_ms)
     return removed;
 }
 
-/* ---- peeking and receiving ------------------------------------------------------------------- */
-
 struct bytes ts_destination_of(struct timeseries *s, const struct ts_rule *rule)
 {
     return ts_item(s, TS_TAG_DESTINATION, rule->id);
@@ -170,65 +134,6 @@ struct ts_rule *ts_find_rule(const struct timeseries *s, uint64_t id)
         }
     }
     return NULL;
-}
-
-static uint64_t rank_in_queue(struct timeseries *s, const struct ts_rule *r, uint64_t serial)
-{
-    struct ts_key key;
-    return tree_rank_of(s->tree, ts_key(&key, TS_TAG_QUEUE, r->id, serial));
-}
-
-void ts_peek(struct timeseries *s, const struct ts_rule *rule, uint64_t most, struct buf *out)
-{
-    struct tree *t = s->tree;
-    const struct ts_aggregate *a = &rule->aggregate;
-    struct item item;
-    size_t size_at = out->size;
-    buf_append_u32(out, 0);
-    buf_append_u64(out, rule->id);
-    buf_append_sized(out, t->pages.key);
-    buf_append_sized(out, ts_destination_of(s, rule));
-    buf_append_u64(out, s->serial);
-    buf_append_u8(out, most < rule->queued);
-    buf_append_u8(out, a->count > 0);
-    buf_append_u64(out, rule->open.from);
-    buf_append_double(out, a->count > 0 ? ts_aggregate_value(a, rule->bucketing.aggregator) : 0);
-    uint64_t first = rule->queued > 0 ? rank_in_queue(s, rule, 0) : 0;
-    tree_range(t, first, MIN(MIN(most, rule->queued), t->count - first), TREE_FORWARD);
-    tree_expect_range(t);
-    while (tree_next(t, &item)) {
-        if (item.key.size != sizeof(struct ts_key) || item.value.size != QUEUED_BYTES) {
-            pages_damaged(&t->pages);
-            break;
-        }
-        buf_append_u64(out, get_u64_be(item.key.data + 1 + sizeof rule->id));
-        buf_append_bytes(out, item.value);
-    }
-    put_u32_le(out->data + size_at, (uint32_t)(out->size - size_at - sizeof(uint32_t)));
-}
-
-static void dequeue(struct timeseries *s, struct ts_rule *r, uint64_t serial)
-{
-    uint64_t first = r->queued > 0 ? rank_in_queue(s, r, 0) : 0;
-    uint64_t end = r->queued > 0 ? rank_in_queue(s, r, MIN(serial, s->serial) + 1) : 0;
-    if (end > first && ts_is_good(s)) {
-        tree_remove(s->tree, first, end - first);
-        r->queued -= (uint32_t)(end - first);
-    }
-}
-
-void ts_receive(struct timeseries *s, struct bytes receipts)
-{
-    for (struct decoder d = decoder_of(receipts); d.rest.size >= TS_RECEIPT_BYTES;) {
-        struct ts_rule *r = ts_find_rule(s, decode_u64(&d));
-        uint64_t serial = decode_u64(&d);
-        if (r != NULL && serial == TS_RECEIPT_VOID) {
-            reached("series: a void rule is dropped");
-            ts_drop_rule(s, r);
-        } else if (r != NULL) {
-            dequeue(s, r, serial);
-        }
-    }
 }
 
 /* ---- delivering ------------------------------------------------------------------------------ */
@@ -278,7 +183,7 @@ bool ts_deliver(struct timeseries *s, const struct ts_parcel *parcel)
         }
         s->delivered = serial;
         s->is_partial = parcel->is_partial;
-        if (kind == CHANGE_PUT) {
+        if (kind == TS_CHANGE_PUT) {
             (void)ts_put(s, (struct ts_sample){time, decode_double(&rest)}, TS_POLICY_LAST);
         } else {
             (void)ts_remove(s, (struct ts_span){time, decode_u64(&rest) & TS_TIME_MAX});
@@ -309,6 +214,23 @@ struct ts_rule *ts_rule_between(struct timeseries *source, struct timeseries *de
     return agrees ? r : NULL;
 }
 
+void ts_add_rule(struct timeseries *s,
+                 uint64_t id,
+                 const struct ts_bucketing *bucketing,
+                 struct bytes destination)
+{
+    ts_set_item(s, TS_TAG_DESTINATION, id, &destination);
+    s->rules = mem_realloc(s->rules, (s->rule_count + 1) * sizeof(struct ts_rule));
+    s->rules[s->rule_count++] = (struct ts_rule){id, *bucketing, .queued = 0};
+}
+
+void ts_set_source(struct timeseries *s, uint64_t id, struct bytes source)
+{
+    ts_set_item(s, TS_TAG_SOURCE, 0, &source);
+    s->source_id = id;
+    s->delivered = 0;
+}
+
 void ts_link(struct timeseries *source,
              struct timeseries *destination,
              const struct ts_bucketing *bucketing,
@@ -319,17 +241,12 @@ void ts_link(struct timeseries *source,
     while (ts_find_rule(source, id) != NULL) {
         id++;
     }
-    ts_set_item(source, TS_TAG_DESTINATION, id, &destination->tree->pages.key);
-    source->rules = mem_realloc(source->rules, (source->rule_count + 1) * sizeof(struct ts_rule));
-    source->rules[source->rule_count++] = (struct ts_rule){id, *bucketing, .queued = 0};
-    ts_set_item(destination, TS_TAG_SOURCE, 0, &source->tree->pages.key);
-    destination->source_id = id;
-    destination->delivered = 0;
+    ts_add_rule(source, id, bucketing, destination->tree->pages.key);
+    ts_set_source(destination, id, source->tree->pages.key);
 }
 
 void ts_drop_rule(struct timeseries *s, struct ts_rule *rule)
 {
-    dequeue(s, rule, s->serial);
     ts_set_item(s, TS_TAG_DESTINATION, rule->id, NULL);
     s->rule_count--;
     memmove(rule, rule + 1, (size_t)(s->rules + s->rule_count - rule) * sizeof *rule);

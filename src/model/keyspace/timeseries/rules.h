@@ -1,9 +1,9 @@
 /*
  * A rule aggregates the samples of a *source* into a *destination*, which is mostly in another
- * group. So a write changes only the source, where it queues the buckets that it has closed or
+ * group. So a write changes only the source, and beside it queues the buckets that it has closed or
  * corrected. They move later, in three steps that may each be repeated (SERIES-1):
  *
- *     peek      reads the front of the source's queues, as *parcels*
+ *     peek      reads the front of a queue, as a *parcel*
  *     deliver   applies those changes of a parcel whose serials the destination has not had yet
  *     receive   removes from the queue what a *receipt* says has arrived
  *
@@ -12,12 +12,29 @@
 #ifndef KEYSPACE_TIMESERIES_RULES_H
 #define KEYSPACE_TIMESERIES_RULES_H
 
+#include "model/data/slot.h"
 #include "model/keyspace/timeseries/series.h"
 
 #define TS_CHANGE_BYTES 25u
 #define TS_RECEIPT_BYTES 16u
 /* A receipt has this in place of a serial if the rule is void. */
 #define TS_RECEIPT_VOID UINT64_MAX
+
+/* These bytes are the key of a queue in DATABASE_MARKS. */
+struct ts_queue_name {
+    uint8_t tag[SLOT_TAG_BYTES];
+    uint8_t database;
+    uint8_t id[sizeof(uint64_t)];
+    uint8_t source_hash[sizeof(uint64_t)];
+};
+
+struct ts_queue_name ts_queue_name(uint8_t database, struct bytes source, uint64_t id);
+MUST_CHECK bool ts_queue_name_read(struct bytes bytes, struct ts_queue_name *out_name);
+
+static inline struct bytes ts_queue_key(const struct ts_queue_name *name)
+{
+    return bytes_of(name, sizeof *name);
+}
 
 struct ts_parcel {
     uint64_t id;
@@ -32,8 +49,6 @@ struct ts_parcel {
 
 /* ---- the source ------------------------------------------------------------------------------ */
 
-/* Returns false if a queue is full, so that no sample may be changed. */
-bool ts_has_room(const struct timeseries *s);
 /* These work like ts_put and ts_remove, but on samples that are not hidden, and feed the rules. */
 enum ts_outcome ts_add(struct timeseries *s,
                        struct ts_sample sample,
@@ -45,10 +60,16 @@ uint64_t ts_delete(struct timeseries *s, struct ts_span span, uint64_t now_ms);
 struct bytes ts_destination_of(struct timeseries *s, const struct ts_rule *rule);
 /* Returns NULL if there is no rule with this id. */
 struct ts_rule *ts_find_rule(const struct timeseries *s, uint64_t id);
-/* Appends a sized parcel with at most so many changes. */
-void ts_peek(struct timeseries *s, const struct ts_rule *rule, uint64_t most, struct buf *out);
+/*
+ * For these two the series may be absent, or may lack the rule by now. The first appends a sized
+ * parcel with at most so many changes, unless there is neither the rule nor its queue.
+ */
+void ts_peek(struct timeseries *source,
+             const struct ts_queue_name *name,
+             uint64_t most,
+             struct buf *out);
 /* A receipt is the id of a rule and a serial. This takes any bytes as a sequence of them. */
-void ts_receive(struct timeseries *s, struct bytes receipts);
+void ts_receive(struct timeseries *source, struct bytes receipts);
 
 /* ---- the destination ------------------------------------------------------------------------- */
 
@@ -73,7 +94,7 @@ void ts_link(struct timeseries *source,
              struct timeseries *destination,
              const struct ts_bucketing *bucketing,
              uint64_t random);
-/* These two each forget one end of a rule. Later rules move forward in their array. */
+/* These two each forget one end of a rule. Later rules move forward. The queue stays. */
 void ts_drop_rule(struct timeseries *s, struct ts_rule *rule);
 void ts_drop_source(struct timeseries *s);
 

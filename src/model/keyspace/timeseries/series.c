@@ -16,11 +16,9 @@ _Static_assert(HEAD_BYTES + LIMIT_SERIES_RULES * RULE_BYTES + TS_CHUNK_BYTES_MAX
 
 /* The annex begins with these, and then the hash of the labels. */
 enum flags {
-    FLAG_RULES = 1,
-    FLAG_QUEUE = 2,
-    FLAG_CHORE = 4,
-    FLAG_UNCOMPRESSED = 8,
-    FLAG_PARTIAL = 16,
+    FLAG_CHORE = 1,
+    FLAG_UNCOMPRESSED = 2,
+    FLAG_PARTIAL = 4,
 };
 
 /* ---- the annex ------------------------------------------------------------------------------- */
@@ -36,32 +34,13 @@ struct ts_facts ts_facts_of(const struct object *object)
     struct decoder d = decoder_of(tree_annex_of(object));
     uint8_t flags = decode_u8(&d);
     return (struct ts_facts){.labels_hash = decode_u64(&d),
-                             .has_rules = (flags & FLAG_RULES) != 0,
-                             .has_queue = (flags & FLAG_QUEUE) != 0,
                              .needs_chore = (flags & FLAG_CHORE) != 0};
-}
-
-uint64_t ts_rules_hash(const struct object *object)
-{
-    uint64_t hash = 0;
-    if (ts_facts_of(object).has_rules) {
-        struct decoder d = decoder_of(tree_annex_of(object));
-        (void)decode_bytes(&d, HEAD_BYTES - 1);
-        for (uint8_t left = decode_u8(&d); left > 0; left--) {
-            hash ^= decode_u64(&d);
-            (void)decode_bytes(&d, RULE_BYTES - sizeof hash);
-        }
-    }
-    return hash;
 }
 
 static uint8_t flags_of(const struct timeseries *s)
 {
     unsigned flags = (s->needs_chore ? FLAG_CHORE : 0) | (s->is_partial ? FLAG_PARTIAL : 0) |
                      (s->settings.is_uncompressed ? FLAG_UNCOMPRESSED : 0);
-    for (uint32_t i = 0; i < s->rule_count; i++) {
-        flags |= FLAG_RULES | (s->rules[i].queued > 0 ? FLAG_QUEUE : 0);
-    }
     return (uint8_t)flags;
 }
 
@@ -177,6 +156,9 @@ static void clear(struct timeseries *s, struct tree *t)
     s->settings = (struct ts_settings){0};
     s->labels_hash = s->floor = s->count = s->serial = s->source_id = s->delivered = 0;
     s->newest = (struct ts_sample){0};
+    s->database = 0;
+    s->is_overfull = false;
+    s->queues = NULL;
     s->rules = NULL;
     s->rule_count = 0;
     ts_chunk_clear(&s->tail);
@@ -187,7 +169,7 @@ void ts_open(struct timeseries *s, struct tree *t)
     clear(s, t);
     s->exists = t->annex.size > 0;
     if (s->exists ? !decode(s, t->annex) : t->count > 0) {
-        ts_close(s);
+        mem_free(s->rules);
         clear(s, t);
         pages_damaged(&t->pages);
     }
@@ -195,6 +177,7 @@ void ts_open(struct timeseries *s, struct tree *t)
 
 void ts_close(struct timeseries *s)
 {
+    ts_queues_close(s);
     mem_free(s->rules);
 }
 
@@ -208,11 +191,17 @@ static void seal(struct timeseries *s, uint64_t trimmed_max)
     }
 }
 
-void ts_seal(struct timeseries *s)
+void ts_seal_annex(struct timeseries *s)
 {
     if (s->exists && ts_is_good(s)) {
         seal(s, TRIM_IN_COMMAND);
     }
+}
+
+void ts_seal(struct timeseries *s)
+{
+    ts_seal_annex(s);
+    ts_queues_seal(s);
 }
 
 bool ts_needs_chore(const struct object *object)

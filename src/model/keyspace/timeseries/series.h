@@ -2,7 +2,7 @@
  * A time series is one sorted tree, whose annex has all that an add needs: the settings, the state
  * of each rule, and the newest chunk, the *tail*. So most adds write no page.
  *
- *     items    labels   queues of the rules   their destinations   the source   full chunks
+ *     items    labels   the destinations of the rules   the source   full chunks
  *
  * As with its tree, changes stay in the handle, and failures stick. A reader may change a series
  * too, as long as it does not save it.
@@ -41,7 +41,7 @@ struct ts_rule {
     struct ts_bucketing bucketing;
     struct ts_span open; /* the bucket of the aggregate, unless that is empty */
     struct ts_aggregate aggregate;
-    uint32_t queued; /* changes that the destination may lack */
+    uint32_t queued; /* is 0 unless the series is a queue (queue.c) */
 };
 
 struct timeseries {
@@ -59,15 +59,20 @@ struct timeseries {
     uint64_t source_id; /* of the rule that leads here, or 0 */
     uint64_t delivered; /* the serial of its last change that has arrived */
     bool is_partial;    /* as the parcel of that change was */
+    uint8_t database;   /* Its user sets this before it calls a function that needs a queue. */
+    bool is_overfull; /* A queue is beyond LIMIT_SERIES_QUEUED, so the series must not be saved. */
     /* private */
-    bool may_have_waste; /* Some chunk may have become worth removing. */
+    struct ts_queue *queues; /* those that have been used since it was opened */
+    bool may_have_waste;     /* Some chunk may have become worth removing. */
     bool needs_chore;
 };
 
 /* The tree must be open, and outlive the series. */
 void ts_open(struct timeseries *s, struct tree *t);
-/* Removes some hidden samples, and puts the state into the tree, which may then be saved. */
+/* Removes some hidden samples, and puts the state into the tree. That may fail, but ts_save not. */
 void ts_seal(struct timeseries *s);
+/* Saves the tree of a sealed series, and the queues that it has changed. */
+void ts_save(struct timeseries *s);
 void ts_close(struct timeseries *s);
 
 static inline bool ts_is_good(const struct timeseries *s)
@@ -85,15 +90,11 @@ void ts_set_settings(struct timeseries *s, const struct ts_settings *settings);
 /* The row of a series shows this much without its pages. It is all zeros for any other type. */
 struct ts_facts {
     uint64_t labels_hash;
-    bool has_rules;
-    bool has_queue;
     bool needs_chore;
     bool is_unknown; /* A standby keeps no bytes of a row that a delta replaces. */
 };
 
 struct ts_facts ts_facts_of(const struct object *object);
-/* Combines the ids of its rules. It is 0 without rules, and for NULL or any other type. */
-uint64_t ts_rules_hash(const struct object *object);
 
 /* ---- samples.c ------------------------------------------------------------------------------- */
 
