@@ -161,6 +161,17 @@ def test_a_script_behind_a_flush_finds_no_index():
             check_eq(client.pipeline(calls)[-1], [], f"the indexes behind {commands}")
 
 
+def test_flushes_of_an_empty_database_0_let_a_long_script_end():
+    node = shared_cluster(1).nodes[0]
+    body = "redis.call('INCR', KEYS[1]) for i = 1, 2e7 do end return redis.call('INCR', KEYS[1])"
+    with node.client() as client, node.client() as flusher, ThreadPoolExecutor() as pool:
+        send(client, ["FLUSHALL", "SELECT 1"])
+        running = pool.submit(client.call, "EVAL", body, 1, "count")
+        while not running.done():
+            send(flusher, ["FLUSHDB"])
+        check_eq(running.result(), 2, "the script")
+
+
 @long("src/gateway/session/flush.c", "src/command/search_removal.c")
 def test_a_full_disk_lets_indexes_go():
     node = QuotaNode("write", ".sst").start()
