@@ -62,7 +62,7 @@ void loading_report_describe(const struct loading_report *r,
         {r->keys[DATABASE_ZNODES] > 0, tree},
         {loading_report_keys(r) > 0, "keys"},
         {has_functions, "functions"},
-        {r->keys[DATABASE_MARKS] > 0, "marks of FENCEMIN"},
+        {r->keys[DATABASE_MARKS] > 0, "marks of FENCEMIN or queued buckets"},
         {r->leases > 0, "named locks"},
     };
     for (size_t i = 0, start = out->size; i < COUNT_OF(kinds); i++) {

@@ -103,6 +103,15 @@ void pages_afford(struct pages *p, uint64_t held_bytes)
     }
 }
 
+void pages_charge(struct pages *p, uint64_t more_bytes)
+{
+    p->charged_bytes += more_bytes;
+    if (p->view->execution != NULL) {
+        p->view->execution->changed_bytes = p->charged_bytes;
+    }
+    pages_fail(p, p->charged_bytes > LIMIT_CHANGED_PAGES_BYTES ? STATUS_TOO_LARGE : STATUS_OK);
+}
+
 void pages_damaged(struct pages *p)
 {
     if (p->status == STATUS_OK) {
@@ -226,15 +235,10 @@ void pages_set(struct pages *p, uint32_t number, struct blob *page)
         p->view->execution->budget.page_bytes += change;
         pages_afford(p, p->view->execution->budget.page_bytes);
     }
-    p->charged_bytes -= view_page_charge(old, p->charge_min);
-    p->charged_bytes += view_page_charge(page, p->charge_min);
+    uint64_t more = view_page_charge(page, p->charge_min) - view_page_charge(old, p->charge_min);
     put_changed(p, number, page);
-    if (p->view->execution != NULL) {
-        p->view->execution->changed_bytes = p->charged_bytes;
-    }
-    if (pages_spend(p, WORK_PAGE) && p->charged_bytes > LIMIT_CHANGED_PAGES_BYTES) {
-        p->status = STATUS_TOO_LARGE;
-    }
+    (void)pages_spend(p, WORK_PAGE);
+    pages_charge(p, more);
 }
 
 bool pages_is_own(const struct pages *p, uint32_t number, const struct blob *page)

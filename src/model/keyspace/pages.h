@@ -58,6 +58,8 @@ static inline void pages_fail(struct pages *p, enum status status)
 }
 /* Works like budget_allows_held, and fails the handle if the command must stop. */
 void pages_afford(struct pages *p, uint64_t held_bytes);
+/* Counts towards LIMIT_CHANGED_PAGES_BYTES. The sum wraps around, so it may also fall. */
+void pages_charge(struct pages *p, uint64_t more_bytes);
 /* Fails the handle because stored bytes make no sense. */
 void pages_damaged(struct pages *p);
 

@@ -36,7 +36,7 @@ def test_an_import_and_a_restore_are_repeated() -> None:
     node.verb("backup", backup)
     rehearse(node, 9)
     check_says(node.verb("import", dump), "nothing was changed", "--flush")
-    everything = "keys, functions, marks of FENCEMIN, named locks"
+    everything = "keys, functions, marks of FENCEMIN or queued buckets, named locks"
     check_says(node.verb("restore", backup, status=1), everything, "--flush")
     node.verb("import", bad, "--flush", status=1)
     node.verb("restore", bad, "--flush", status=1)

@@ -148,9 +148,13 @@ static void create(struct timeseries *queue,
 
 void ts_enqueue(struct timeseries *source, const struct ts_rule *rule, struct ts_change change)
 {
+    if (source->is_overfull || !ts_is_good(source)) {
+        return;
+    }
     struct bytes key = source->tree->pages.key;
     struct ts_queue_name name = ts_queue_name(source->database, key, rule->id);
     struct timeseries *queue = enter(source, &name);
+    uint64_t charged_before = queue->tree->pages.charged_bytes;
     if (queue->rule_count == 0) {
         leave(source, queue);
         struct blob *destination = blob_copy(ts_destination_of(source, rule));
@@ -170,6 +174,8 @@ void ts_enqueue(struct timeseries *source, const struct ts_rule *rule, struct ts
                                       .value = bytes_of(value, sizeof value)});
     source->is_overfull |= ++queue->rules[0].queued > LIMIT_SERIES_QUEUED;
     leave(source, queue);
+    /* All queues count towards the limit of their source's pages. */
+    pages_charge(&source->tree->pages, queue->tree->pages.charged_bytes - charged_before);
 }
 
 /* The changes are the first items of a queue. */
