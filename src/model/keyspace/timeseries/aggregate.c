@@ -31,8 +31,14 @@ void ts_aggregate_add_all(struct ts_aggregate *a,
                           size_t count)
 {
     struct ts_aggregate copy = *a;
-    for (size_t i = 0; i < count; i++) {
-        ts_aggregate_add(&copy, kind, samples[i].value);
+    if (kind == TS_AVG || kind == TS_SUM) { /* With a constant kind, the loop has no branch. */
+        for (size_t i = 0; i < count; i++) {
+            ts_aggregate_add(&copy, TS_SUM, samples[i].value);
+        }
+    } else {
+        for (size_t i = 0; i < count; i++) {
+            ts_aggregate_add(&copy, kind, samples[i].value);
+        }
     }
     *a = copy;
 }
