@@ -166,7 +166,10 @@ static size_t take_plain(struct decoder *d,
     for (most = MIN(most, d->rest.size); count < most && tags[count] < TAG_SCALED; count++) {
         number += unzigzag(tags[count]);
         time += step;
-        out[count] = (struct ts_sample){time, (double)(int64_t)number / divisor};
+        out[count] = (struct ts_sample){time, (double)(int64_t)number};
+    }
+    for (size_t i = 0; i < count && x->scale > 0; i++) { /* A division takes most of the time. */
+        out[i].value /= divisor;
     }
     x->number = (int64_t)number;
     x->time = time;
