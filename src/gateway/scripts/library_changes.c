@@ -149,6 +149,19 @@ static bool store(struct routine *routine, struct libraries *set)
     return is_stored;
 }
 
+/* Some clients replace their library on each connection. New versions would starve backups. */
+static bool replaces_nothing(const struct change *change)
+{
+    const struct libraries *old = &scripts_of(change->routine)->libraries;
+    bool is_same = change->policy == POLICY_REPLACE && !change->routine->is_ahead;
+    struct library library;
+    for (struct bytes rest = buf_bytes(&change->added.bytes);
+         is_same && library_take(&rest, &library);) {
+        is_same = libraries_have_same(old, &library);
+    }
+    return is_same;
+}
+
 static bool apply(const struct change *change)
 {
     struct routine *routine = change->routine;
@@ -156,7 +169,7 @@ static bool apply(const struct change *change)
     while (!is_stored && routine->out.size == 0 && libraries_read(routine)) {
         struct libraries set;
         libraries_init(&set);
-        is_stored = build(change, &set) && store(routine, &set);
+        is_stored = replaces_nothing(change) || (build(change, &set) && store(routine, &set));
         libraries_deinit(&set);
     }
     return is_stored;

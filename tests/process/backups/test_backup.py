@@ -280,6 +280,17 @@ def test_users_that_change_without_a_pause() -> None:
     check({b"early", b"job0"} <= set(restored.call("ACL", "USERS")), "the restored users")
 
 
+def test_loading_the_same_library_again_repeats_no_cut() -> None:
+    node = Members(1).start().nodes[0]
+    versions = []
+    for result in 1, 1, 2:
+        text = f"#!lua name=app\nredis.register_function('f', function() return {result} end)"
+        check_eq(node.call("FUNCTION", "LOAD", "REPLACE", text), b"app", "FUNCTION LOAD")
+        check_eq(node.call("FCALL", "f", 0), result, "the function")
+        versions.append(node.call("DOUGONG", "CATALOG", "STATE"))
+    check(versions[0] == versions[1] != versions[2], f"the versions are {versions}")
+
+
 def test_refusals() -> None:
     node, other = (Members(1, more=m).start().nodes[0] for m in (PASSWORD, ["--store", "mem"]))
     file, next_file = Path(temp_dir(), "backup"), Path(temp_dir(), "next")
