@@ -27,7 +27,7 @@ from typing import Callable, NamedTuple, Optional, Union
 
 from lib import FOLDER, KEYS, REST_CORES, ROOT, RUN_SECONDS_MAX, VALUE_BYTES, Cell, Dougong, Figures
 from lib import Follower, Report, RespSystem, System, calibrate, joined, measured, record, run_bench
-from lib import run_together, running, together, typical
+from lib import bold, run_together, running, together, typical
 from rivals import SIDE_BY_SIDE, Etcd, Kvrocks, Redis, Valkey, WaitingRedis, add_systems, chosen
 
 KINDS = (*SIDE_BY_SIDE, WaitingRedis, Etcd)
@@ -519,7 +519,7 @@ def judge(goal: Goal, runs: Runs, name: str, missed: list[str]) -> str:
     missed.append(
         f"- {what}, beside {beside_name(goal)}: {ratio:.2f}, required {wanted_text(goal, required)}"
     )
-    return f"**{ratio:.2f}**"
+    return bold(f"{ratio:.2f}", missed[-1])
 
 
 def row(goal: Goal, *texts: str) -> str:

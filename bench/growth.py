@@ -22,7 +22,8 @@ from contextlib import ExitStack
 from typing import Callable, NamedTuple
 
 from goals import spread
-from lib import BINARY, NODES, ROOT, RUN_SECONDS_MAX, Dougong, Report, joined, record, run_bench
+from lib import BINARY, NODES, ROOT, RUN_SECONDS_MAX, Dougong, Report, bold, joined, record
+from lib import run_bench
 from nodes import cluster, fill, wait_idle
 from shares import KEYS, SHARE, Rationed, Traffic, rate
 
@@ -124,9 +125,10 @@ def judged(
     name: str, what: str, rates: list[float], ratio: float, wanted: tuple[float, float]
 ) -> Report:
     is_met = round(ratio, 2) >= wanted[0]
-    cells = [name, *(f"{each:,.0f} /s" for each in rates)]
-    cells += [f"{ratio:.2f}" if is_met else f"**{ratio:.2f}**", *(f"≥ {n:g}" for n in wanted)]
     missed = [] if is_met else [f"- {name}, {what}: {ratio:.2f}, at least {wanted[0]:g}"]
+    cells = [name, *(f"{each:,.0f} /s" for each in rates)]
+    cells += [f"{ratio:.2f}" if is_met else bold(f"{ratio:.2f}", missed[0])]
+    cells += [f"≥ {n:g}" for n in wanted]
     return [f"| {' | '.join(cells)} |"], missed
 
 

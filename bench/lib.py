@@ -7,6 +7,7 @@ import argparse
 import csv
 import ctypes
 import datetime
+import hashlib
 import io
 import json
 import os
@@ -30,6 +31,14 @@ ROOT = Path(__file__).resolve().parent.parent
 FOLDER = Path(os.environ.get("BENCH_FOLDER", ROOT / "build")) / f"bench/{os.getpid()}"
 RESULTS = ROOT / "build/bench-results"
 BINARY = os.environ.get("DOUGONG", str(ROOT / "build/dougong"))
+# bench/page.py writes these, so their changes leave the tree clean.
+OUTPUTS = (
+    "README.md",
+    "bench/results.md",
+    "bench/saved",
+    "docs/operate/performance.md",
+    "docs/plots",
+)
 
 PORTS = range(*map(int, os.environ.get("DOUGONG_PORTS", "20000 32000").split()))
 START_SECONDS = 20
@@ -55,6 +64,12 @@ RAW: dict[str, list[dict[str, Any]]] = {}
 
 def record(kind: str, **figures: Any) -> None:
     RAW.setdefault(kind, []).append(figures)
+
+
+def bold(figure: str, miss: str) -> str:
+    """Marks a figure that misses its requirement. A page then leaves out the line that says so."""
+    record("marked", miss=miss)
+    return f"**{figure}**"
 
 
 def joined(reports: Iterable[Report]) -> Report:
@@ -544,22 +559,39 @@ def now_text():
     return datetime.datetime.now(datetime.timezone.utc).strftime("%Y-%m-%d %H:%M UTC")
 
 
-def commit():
-    """Changed documentation does not count, since the benchmark writes some."""
-    words = ["git", "diff", "--quiet", "HEAD", "--", ":!docs", ":!*.md", ":!bench/saved"]
-    changes = subprocess.run(words, cwd=ROOT, capture_output=True)
-    return output_of("git", "rev-parse", "--short", "HEAD") + "-dirty" * (changes.returncode == 1)
+def changed_files() -> list[str]:
+    """Returns what differs from the commit, untracked files included."""
+    words = ["git", "--no-optional-locks", "status", "--porcelain", "--branch", "--"]
+    said = output_of(*words, *(f":!{path}" for path in OUTPUTS), is_whole=True)
+    if said == "unknown":
+        return ["unknown, as `git status` fails"]
+    return [line[3:] for line in said.splitlines()[1:]]
 
 
-def circumstances():
-    path = os.path.relpath(BINARY, ROOT)
+def program_text(binary: str) -> str:
+    """The digest tells two builds of one version apart."""
+    if not (found := shutil.which(binary)):
+        return "unknown"
+    digest, path = hashlib.sha256(Path(found).read_bytes()), os.path.relpath(found, ROOT)
+    place = "" if path.startswith("..") else f", `{path}`"
+    return f"{output_of(binary, '--version')}{place}, SHA-256 {digest.hexdigest()[:8]}"
+
+
+def origin(binary: str) -> dict[str, str]:
+    """Returns the facts that all figures of the pages must share."""
+    commit = output_of("git", "rev-parse", "--short=8", "HEAD")
     return {
-        "date": now_text(),
-        "commit": commit(),
-        "program": output_of(BINARY, "--version")
-        + ("" if path.startswith("..") else f", `{path}`"),
+        "commit": commit + "-dirty" * bool(changed_files()),
+        "program": program_text(binary),
         "machine": f"{cpu_model()}, {os.cpu_count()} cores, {memory_gib():.0f} GiB, "
         f"Linux {platform.release().partition('-')[0]}",
+    }
+
+
+def circumstances() -> dict[str, str]:
+    return {
+        "date": now_text(),
+        **origin(BINARY),
         "disk": f"{disk()}; a write of 4 KiB and its `fdatasync` take {sync_microseconds():.0f} µs",
     }
 
