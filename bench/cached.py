@@ -14,14 +14,13 @@ import argparse
 from contextlib import ExitStack
 
 from goals import GET_16, GET_50, KEY_BLANK, AnyCell, Client, Drawn, Goal, Loaded, Runs, report
-from goals import run_all, value_blank
+from goals import add_once, once, run_all, value_blank
 from large_objects import RPOP, ZADD, Filled
-from lib import Dougong, Follower, Report, System, chosen_parts, joined, run_bench, running
+from lib import Dougong, Report, System, chosen_parts, joined, run_bench, running
 from pubsub import MANY, Subscribed
-from rivals import Redis, add_systems, chosen
+from rivals import SIDE_BY_SIDE, Redis, add_systems, chosen
 from scripts import PAIR, TAKE, Scripted
 
-KINDS = (Dougong, Redis, Follower)
 READS = (GET_50, GET_16)
 LARGE = Drawn("SET of 16 KB, 50 clients", ("SET", f"key:{KEY_BLANK}", value_blank(16384)), 10_000)
 PARTS = {
@@ -47,9 +46,10 @@ def prepared(system: System, cell: AnyCell, client: Client, stack: ExitStack) ->
 
 def run_part(goals: list[Goal], options: argparse.Namespace) -> Report:
     goals = [goal for goal in goals if options.only.lower() in goal.cell.name.lower()]
+    goals = once(goals, options, controls=(*READS, ZADD, PAIR))
     client, runs = Client(options.seconds), Runs()
     for cell in dict.fromkeys(goal.cell for goal in goals):
-        kinds = [k for k in chosen(KINDS, options) if cell != LARGE or k is not Follower]
+        kinds = [k for k in chosen(SIDE_BY_SIDE, options) if cell != LARGE or k in (Dougong, Redis)]
         with running(kinds) as systems, ExitStack() as stack:
             loaded = [prepared(system, cell, client, stack) for system in systems]
             runs |= run_all(loaded, [goal for goal in goals if goal.cell == cell], options)
@@ -58,7 +58,8 @@ def run_part(goals: list[Goal], options: argparse.Namespace) -> Report:
 
 def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("parts", nargs="*", metavar="PART", help=", ".join(PARTS))
-    add_systems(parser, KINDS)
+    add_systems(parser)
+    add_once(parser)
     parser.set_defaults(seconds=2.0)
 
 

@@ -57,7 +57,7 @@ def following(system: Dougong, *words: str) -> Iterator[Callable[[Callable[[], o
 
 
 def history(options: argparse.Namespace) -> Report:
-    lines = ["", "| a second | without history | with history | ratio |", "|---|---:|---:|---:|"]
+    lines = ["", "| a second | with history | beside without |", "|---|---:|---:|"]
     client, missed = Client(options.seconds), []
 
     def rate_of(system: Dougong, load: Load) -> float:
@@ -71,11 +71,11 @@ def history(options: argparse.Namespace) -> Report:
         client.load_dataset(keeping)
         for load in LOADS:
             pairs = [(rate_of(plain, load), rate_of(keeping, load)) for _ in range(options.repeats)]
-            off, on = map(median, zip(*pairs))
+            on = median(b for _, b in pairs)
             ratio = round(median(b / a for a, b in pairs), 2)
-            lines.append(f"| {load.name} | {off:,.0f} | {on:,.0f} | {ratio:.2f} |")
+            lines.append(f"| {load.name} | {on:,.0f} | {ratio:.2f} |")
             missed += [f"- {load.name}: {ratio:.2f} with history"] * (ratio < RATE_TIMES_MIN)
-    return [*lines, f"| required | | | ≥ {RATE_TIMES_MIN} |"], missed
+    return [*lines, f"| required | | ≥ {RATE_TIMES_MIN} |"], missed
 
 
 def delta_cost(system: Dougong, folder: Path) -> list[float]:

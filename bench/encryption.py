@@ -11,7 +11,7 @@ import argparse
 import secrets
 
 from cold import Data, Stored
-from goals import Client, Goal, Loaded, Runs, pairwise, run_all
+from goals import Client, Goal, Loaded, Runs, add_once, once, pairwise, run_all
 from lib import FOLDER, VALUE_BYTES, Dougong, Report, run_bench, running
 
 KEY_FILE = FOLDER / "data.key"
@@ -63,8 +63,9 @@ def measure(options: argparse.Namespace) -> Report:
         if own := [goal for goal in goals_of(setup) if options.only in goal.cell.name]:
             goals += own
             runs |= compare(setup, own, options)
-    return pairwise(goals, runs)
+    controls = [goal.cell for goal in goals_of("cached")]
+    return pairwise(once(goals, options, controls=controls, systems=[PLAIN]), runs)
 
 
 if __name__ == "__main__":
-    run_bench("Encryption at rest", "encryption", __doc__, measure)
+    run_bench("Encryption at rest", "encryption", __doc__, measure, add_once)

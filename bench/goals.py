@@ -11,6 +11,8 @@ DOUGONG names another binary than build/dougong.
 """
 
 import argparse
+import binascii
+import itertools
 import os
 import random
 import statistics
@@ -25,9 +27,9 @@ from functools import cache
 from pathlib import Path
 from typing import Callable, NamedTuple, Optional, Union
 
-from lib import FOLDER, KEYS, REST_CORES, ROOT, RUN_SECONDS_MAX, VALUE_BYTES, Cell, Dougong, Figures
-from lib import Follower, Report, RespSystem, System, calibrate, joined, measured, record, run_bench
-from lib import bold, run_together, running, together, typical
+from lib import FOLDER, KEYS, REST_CORES, ROOT, RUN_SECONDS_MAX, SLOTS, VALUE_BYTES, Cell, Dougong
+from lib import Figures, Follower, Report, RespSystem, Server, System, bold, calibrate, joined
+from lib import measured, record, run_bench, run_together, running, together, typical
 from rivals import SIDE_BY_SIDE, Etcd, Kvrocks, Redis, Valkey, WaitingRedis, add_systems, chosen
 
 KINDS = (*SIDE_BY_SIDE, WaitingRedis, Etcd)
@@ -41,6 +43,7 @@ SYNC_WRITERS = 3
 IN_MEMORY = "/dev/shm"
 VALUE = "x" * VALUE_BYTES
 KEY_BLANK = "#" * 12
+ALL_SLOTS = range(SLOTS)
 
 
 # ---- what clients send ---------------------------------------------------------------------------
@@ -111,22 +114,34 @@ def save_units(name: str, units: Iterable[bytes], replies: int = 1) -> str:
     return file.name
 
 
+def within(slots: range, units: Iterable[bytes]) -> Iterable[bytes]:
+    """Returns the units whose first key, which has no hash tag, lies in these slots."""
+    if slots == ALL_SLOTS:
+        return units
+    return (u for u in units if binascii.crc_hqx(u.split(b"\r\n")[4], 0) % SLOTS in slots)
+
+
+def shards_of(system: RespSystem) -> list[tuple[Server, range]]:
+    return list(zip(system.servers, system.shards or [ALL_SLOTS]))
+
+
 @cache
-def write_units(test: str, trailer: bytes = b"") -> str:
+def write_units(test: str, trailer: bytes = b"", slots: range = ALL_SLOTS) -> str:
     """The prepared bytes of one kind, for bench/load.c."""
     random.seed(test)
     _, replies = UNIT_OF[test]()
     units = (UNIT_OF[test]()[0] + trailer for _ in range(PREPARED_REQUESTS // replies))
-    return save_units(f"units-{test}-{len(trailer)}", units, replies + bool(trailer))
+    name = f"units-{test}-{len(trailer)}-{slots.start}-{slots.stop}"
+    return save_units(name, within(slots, units), replies + bool(trailer))
 
 
 @cache
-def write_dataset() -> str:
-    sets = (
-        request("SET", f"key:{n:012d}", VALUE) + request("SET", f"counter:{n:012d}", 0)
-        for n in range(KEYS)
-    )
-    return save_units("stock", sets, 2)
+def write_dataset(slots: range) -> tuple[str, int]:
+    """Returns the path of the file, and the number of its SETs."""
+    kinds = ("key", VALUE), ("counter", 0)
+    sets = (request("SET", f"{kind}:{n:012d}", value) for n in range(KEYS) for kind, value in kinds)
+    own = list(within(slots, sets))
+    return save_units(f"stock-{slots.start}-{slots.stop}", own), len(own)
 
 
 def write_piped(count: int) -> Path:
@@ -193,6 +208,8 @@ class Goal(NamedTuple):
     required: Optional[float]  # None: only shown
     goal: Optional[float] = None
     follower_share: float = FOLLOWER_SHARE
+    # These pairs of a cell and a system run only for a ratio, since another part shows them.
+    controls: frozenset[tuple[AnyCell, str]] = frozenset()
 
 
 GOALS = [
@@ -214,6 +231,30 @@ GOALS = [
     Goal(CONTENDED, SCATTERED, "rate", 0.9),
     Goal(LONE, "sync", "p50", 3.0, 2.0),
 ]
+# These are among the workloads of `bench/run headline`.
+HEADLINED = (GET_50, GET_16, SET_50, SET_16, TRANSACTION, SINGLE, LONE, BATCH)
+
+
+def add_once(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument(
+        "--once",
+        action="store_true",
+        help="leave out the figures that another part of the pages has",
+    )
+
+
+def once(
+    goals: list[Goal],
+    options: argparse.Namespace,
+    dropped: Callable[[Goal], bool] = lambda goal: False,
+    controls: Iterable[AnyCell] = (),
+    systems: Iterable[str] = (Dougong.name, Redis.name),
+) -> list[Goal]:
+    """With --once, drops some goals, and hides the figures of these systems in the `controls`."""
+    if not options.once:
+        return goals
+    pairs = frozenset(itertools.product(controls, systems))
+    return [goal._replace(controls=pairs) for goal in goals if not dropped(goal)]
 
 
 # ---- measuring -----------------------------------------------------------------------------------
@@ -251,9 +292,9 @@ class Client:
         argvs = [[str(self.program), str(s.port), *counts, source] for s in system.servers]
         return together([Figures(*map(float, text.split())) for text in run_together(argvs)], each)
 
-    def send(self, system: System, load: Load, units: int, *source: str) -> Figures:
-        """The source is the last arguments of bench/load.c."""
-        counts = [system.servers[0].port, load.clients, load.pipeline, units]
+    def send(self, system: System, load: Load, units: int, *source: str, at: int = 0) -> Figures:
+        """The source is the last arguments of bench/load.c. It goes to the server `at`."""
+        counts = [system.servers[at].port, load.clients, load.pipeline, units]
         words = [str(self.program), *map(str, counts), *source]
         done = subprocess.run(words, capture_output=True, text=True, timeout=120, check=False)
         if done.returncode != 0:
@@ -273,9 +314,12 @@ class Client:
 
     def timed(self, system: System, load: Load, seconds: float) -> tuple[Figures, int]:
         """Returns the figures of a run of this length, and the number of its commands."""
-        servers = system.servers if load.is_spread else system.servers[:1]
-        words = [str(load.clients // len(servers)), str(load.pipeline), f"{seconds}s"]
-        argvs = [[str(self.program), str(s.port), *words, write_units(load.test)] for s in servers]
+        shards = [(s, ALL_SLOTS) for s in system.servers] if load.is_spread else shards_of(system)
+        argvs = []
+        for at, (server, slots) in enumerate(shards):
+            clients = len(range(at, load.clients, len(shards)))
+            words = [self.program, server.port, clients, load.pipeline, f"{seconds}s"]
+            argvs.append([*map(str, words), write_units(load.test, b"", slots)])
         rates, p50s, p99s, units = zip(*(map(float, text.split()) for text in run_together(argvs)))
         longest = max(count / rate for count, rate in zip(units, rates))
         commands = int(sum(units)) * load.each
@@ -283,7 +327,9 @@ class Client:
 
     def load_dataset(self, system: System) -> None:
         """Writes all keys, so that each GET finds one in every system, however short the runs."""
-        self.send(system, Load("stock", "", 50, 16), KEYS, write_dataset(), "in-order")
+        for at, (_, slots) in enumerate(shards_of(system)):
+            path, count = write_dataset(slots)
+            self.send(system, Load("stock", "", 50, 32), count, path, "in-order", at=at)
         system.settle()
 
     def pipe(self, port: str) -> Figures:
@@ -373,10 +419,19 @@ def is_side_by_side(goal: Goal) -> bool:
     return goal.beside == Redis.name and goal.by == "rate"
 
 
+def is_leader_elsewhere(goal: Goal) -> bool:
+    """Another part compares the leader with Redis, which leaves the follower and Valkey."""
+    return is_side_by_side(goal) and (goal.cell, Dougong.name) in goal.controls
+
+
+def cells_of(goal: Goal) -> list[AnyCell]:
+    return [goal.cell] + ([] if isinstance(goal.beside, str) else [goal.beside])
+
+
 def wants(goal: Goal, name: str) -> list[AnyCell]:
     """The cells that a system has to run for it."""
     if name == Dougong.name:
-        return [goal.cell] + ([] if isinstance(goal.beside, str) else [goal.beside])
+        return [] if is_leader_elsewhere(goal) else cells_of(goal)
     if name in (Valkey.name, Follower.name) and is_side_by_side(goal):
         return [goal.cell]
     return [goal.cell] if goal.beside == name else []
@@ -433,7 +488,7 @@ def run_all(systems: list[Loaded], goals: list[Goal], options: argparse.Namespac
     """Only workloads that are compared take turns, so that few write-backs are of another's rows."""
     sets: list[set[AnyCell]] = []
     for goal in goals:
-        own = set(wants(goal, Dougong.name))
+        own = set(cells_of(goal))
         sets = [s for s in sets if not s & own] + [own.union(*(s for s in sets if s & own))]
     runs: Runs = {}
     for cells in sets:
@@ -484,8 +539,8 @@ def is_met(goal: Goal, ratio: float, wanted: float) -> bool:
     return ratio >= wanted if goal.by == "rate" else ratio <= wanted
 
 
-def unit_text(goal: Goal, runs: list[Figures]) -> str:
-    if not runs:
+def unit_text(goal: Goal, runs: list[Figures], cell: AnyCell, name: str) -> str:
+    if not runs or (cell, name) in goal.controls:
         return "–"
     value = getattr(typical(runs), goal.by)
     return {"rate": f"{value:,.0f} /s", "cpu_us": f"{value:.1f} µs"}.get(goal.by, f"{value:.2f} ms")
@@ -507,7 +562,8 @@ def wanted_text(goal: Goal, wanted: Optional[float]) -> str:
 
 def judge(goal: Goal, runs: Runs, name: str, missed: list[str]) -> str:
     """Returns the text of this system's ratio, and adds to `missed` if it falls short."""
-    if not (ratios := ratios_of(goal, runs, name)):
+    ratios = ratios_of(goal, runs, name)
+    if not ratios or (name == Dougong.name and is_leader_elsewhere(goal)):
         return "–"
     if is_side_by_side(goal):
         record("ratios", cell=goal.cell.name, system=name, spread=spread(ratios))
@@ -536,7 +592,10 @@ def side_by_side(goals: list[Goal], runs: Runs) -> Report:
     ]
     missed: list[str] = []
     for goal in goals:
-        rates = [unit_text(goal, runs.get((goal.cell.name, k.name), [])) for k in (Redis, Dougong)]
+        rates = [
+            unit_text(goal, runs.get((goal.cell.name, name), []), goal.cell, name)
+            for name in (Redis.name, Dougong.name)
+        ]
         ratios = [judge(goal, runs, kind.name, missed) for kind in (Valkey, Dougong, Follower)]
         lines.append(row(goal, *rates, *ratios))
     return lines if goals else [], missed
@@ -550,8 +609,11 @@ def pairwise(goals: list[Goal], runs: Runs) -> Report:
     ]
     missed: list[str] = []
     for goal in goals:
-        ours = unit_text(goal, runs.get((goal.cell.name, Dougong.name), []))
-        theirs = unit_text(goal, beside_of(goal, runs))
+        ours = unit_text(
+            goal, runs.get((goal.cell.name, Dougong.name), []), goal.cell, Dougong.name
+        )
+        name = goal.beside if isinstance(goal.beside, str) else Dougong.name
+        theirs = unit_text(goal, beside_of(goal, runs), cells_of(goal)[-1], name)
         lines.append(
             row(goal, beside_name(goal), ours, theirs, judge(goal, runs, Dougong.name, missed))
         )
@@ -575,7 +637,8 @@ def report(goals: list[Goal], runs: Runs, has_cpu: bool = True) -> Report:
     has_more = any(name in (Valkey.name, Follower.name) for _, name in runs)
     wide = [goal for goal in goals if has_more and is_side_by_side(goal)]
     rest = [goal for goal in goals if goal not in wide]
-    costs = cpu_lines([goal for goal in goals if has_cpu and is_side_by_side(goal)], runs)
+    whole = [goal for goal in goals if is_side_by_side(goal) and not is_leader_elsewhere(goal)]
+    costs = cpu_lines(whole if has_cpu else [], runs)
     return joined([side_by_side(wide, runs), pairwise(rest, runs), (costs, [])])
 
 
@@ -591,12 +654,19 @@ def compare(
 
 def add_options(parser: argparse.ArgumentParser) -> None:
     add_systems(parser, KINDS)
+    add_once(parser)
     parser.add_argument("--tmpfs", action="store_true", help="then once more, all data in memory")
+
+
+def is_elsewhere(goal: Goal) -> bool:
+    """`headline` has etcd and the CPU time, and `cached` the follower's GETs."""
+    return goal.beside == Etcd.name or goal.by == "cpu_us" or goal.cell in (GET_50, GET_16)
 
 
 def measure(options: argparse.Namespace) -> Report:
     client = Client(options.seconds)
     goals = [g for g in GOALS if g.beside != "sync" or not FOLDER.is_relative_to(IN_MEMORY)]
+    goals = once(goals, options, is_elsewhere, HEADLINED)
     with running(chosen(KINDS, options)) as systems:
         for system in systems:
             if isinstance(system, RespSystem):

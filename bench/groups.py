@@ -6,7 +6,7 @@ import time
 from typing import Optional
 
 from goals import CONTENDED, GET_16, MIXED, MSET_2, PIPE, SET_16, SET_50, SHARED_GET, SHARED_INCR
-from goals import AnyCell, Client, Goal, Load, Loaded, compare
+from goals import GOALS, AnyCell, Client, Goal, Load, Loaded, add_once, compare, once
 from growth import WANTED_OF_16_GROUPS
 from lib import NODES, Dougong, Report, run_bench, running
 
@@ -57,6 +57,7 @@ def measure(options: argparse.Namespace) -> Report:
         Goal(cell, OneGroup.name, "rate", required, GOAL if required else None)
         for cell, required in REQUIRED.items()
     ]
+    goals = once(goals, options, controls=[g.cell for g in GOALS], systems=[OneGroup.name])
     client = Client(options.seconds)
     with running((OneGroup, ManyGroups), NODES) as systems:
         for system in systems:
@@ -65,4 +66,4 @@ def measure(options: argparse.Namespace) -> Report:
 
 
 if __name__ == "__main__":
-    run_bench("16 groups", "groups", __doc__, measure)
+    run_bench("16 groups", "groups", __doc__, measure, add_once)

@@ -22,12 +22,11 @@ from contextlib import ExitStack
 from typing import Callable, NamedTuple
 
 from goals import spread
-from lib import BINARY, NODES, ROOT, RUN_SECONDS_MAX, Dougong, Report, bold, joined, record
-from lib import run_bench
+from lib import BINARY, NODES, ROOT, RUN_SECONDS_MAX, SLOTS, Dougong, Report, bold, joined
+from lib import record, run_bench
 from nodes import cluster, fill, wait_idle
 from shares import KEYS, SHARE, Rationed, Traffic, rate
 
-SLOTS = 16384
 SIZES_MB = (100, 1000)
 LOWER_MS_MAX = 100
 UPPER_MS_MAX = 1000

@@ -20,7 +20,8 @@ from functools import partial
 from itertools import islice
 from typing import Callable
 
-from goals import SET_50, UNIT_OF, VALUE, AnyCell, Client, Goal, Load, Loaded, compare, request
+from goals import SET_50, UNIT_OF, VALUE, AnyCell, Client, Goal, Load, Loaded, add_once, compare
+from goals import is_side_by_side, once, request
 from lib import NODES, RUN_SECONDS_MAX, Cell, Dougong, Figures, Report, System, chosen_parts, joined
 from lib import run_bench, running
 from rivals import SIDE_BY_SIDE, add_systems, chosen
@@ -178,14 +179,20 @@ class Filled(Loaded):
         return super().measure(cell, requests)
 
 
+def is_elsewhere(goal: Goal) -> bool:
+    """`bench/run cached` has these."""
+    return is_side_by_side(goal) and goal.cell in (RPOP, ZADD)
+
+
 def rates(options: argparse.Namespace) -> Report:
+    goals = once(RATES, options, is_elsewhere, (SET_50, LPUSH, RPOP, ZADD))
     client = Client(options.seconds)
     with running(chosen(SIDE_BY_SIDE, options)) as systems:
         for system in systems:
             fill(system, "list", RANGED_ELEMENTS)
             fill(system, "hash", 100)
             fill(system, "zset", RANGED_ELEMENTS)
-        return compare([Filled(system, client) for system in systems], RATES, options)
+        return compare([Filled(system, client) for system in systems], goals, options)
 
 
 # ---- more than the cache holds -------------------------------------------------------------------
@@ -250,6 +257,7 @@ PARTS = {"growth": growth, "rates": rates, "big": big}
 def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("parts", nargs="*", metavar="PART", help=", ".join(PARTS))
     add_systems(parser)
+    add_once(parser)
     parser.set_defaults(seconds=1.0)
     parser.add_argument("--elements", type=int, default=1_000_000, help="of the larger objects")
     parser.add_argument("--big-mib", type=int, default=1024)

@@ -56,6 +56,7 @@ VALUE_BYTES = 128
 KEYS = 100000
 SYNC_SAMPLES = 300
 NODES = 3
+SLOTS = 16384
 
 Report = tuple[list[str], list[str]]  # the lines to show, and what is missed
 # The figures behind a report, by their kind. They are saved with it, and plots are made of them.
@@ -321,6 +322,7 @@ def shares(cell, servers):
 
 class RespSystem(System):
     trailer = b""  # a request that its clients send after each unit of bench/load.c
+    shards: tuple[range, ...] = ()  # the slots of the first servers, if each serves only its own
 
     def measure(self, cell, requests):
         loads = shares(cell, self.servers)
@@ -418,6 +420,13 @@ class Dougong(RespSystem):
         except OSError:
             return False
         return said == b"+OK\r\n" * count
+
+
+class OneNode(Dougong):
+    name = "one-node"
+
+    def __init__(self, count: int) -> None:
+        super().__init__(1)
 
 
 class Follower(Dougong):

@@ -46,6 +46,8 @@ class ZooKeeper(System):
     heap: tuple[str, ...] = ("-Xms1g", "-Xmx1g")
 
     def start(self) -> None:
+        version = output_of("dpkg-query", "-W", "-f", "${Version}", "zookeeper")
+        record("versions", name="ZooKeeper", version=version.partition("-")[0])
         members = "".join(
             f"server.{i + 1}=127.0.0.1:{free_port()}:{free_port()}\n" for i in range(self.count)
         )
@@ -196,8 +198,6 @@ def speed(options: argparse.Namespace) -> Report:
         if any(goal.beside == ZooKeeper.name for goal in goals):
             recipe = build("lock_recipe", "-pthread", "-lzookeeper_mt")
             systems.append(Locking(*stack.enter_context(running([ZooKeeper])), recipe))
-            version = output_of("dpkg-query", "-W", "-f", "${Version}", "zookeeper")
-            record("versions", name="ZooKeeper", version=version.partition("-")[0])
         systems.append(Locking(*stack.enter_context(running([Dougong])), build("lock_client")))
         runs = run_all(systems, goals, options)
     lines, missed = report(goals, runs)

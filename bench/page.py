@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Runs the parts that the templates name, and writes their pages, plots and the README's figures.
 
-    bench/run page                       both pages: about 60 minutes
+    bench/run page                       both pages: about an hour
     bench/run page performance           the parts of docs/operate/performance.md: about 12 minutes
     bench/run page results               those of bench/results.md
     bench/run page PART...               these parts, even if they have figures
@@ -332,7 +332,7 @@ def main() -> None:
     start = checked_origin(out != ROOT)
     own = [part for part in parts.values() if part.name in needed]
     due = [part for part in own if part.name in names or fault_of(part, results, start)]
-    print(f"parts to measure: {len(due)}, about {sum(p.seconds for p in due) / 60:.0f} minutes")
+    print(f"parts to measure: {' '.join(part.name for part in due) or 'none'}", flush=True)
     failed = measure(out, parts, due, start)
     write(out, parts, needed, start)
     if failed:

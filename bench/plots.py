@@ -7,19 +7,19 @@ import matplotlib
 from matplotlib.figure import Figure
 from matplotlib.ticker import LogLocator
 
+from headline import NAMES, PAIRS
 from tail import PLOTTED
 
 Records = list[dict[str, Any]]
 
 # These colours differ for colour-blind readers too.
-BLUE, ORANGE, GREY = "#0072b2", "#d55e00", "#777777"
+BLUE, SKY, ORANGE, GREY = "#0072b2", "#56b4e9", "#d55e00", "#777777"
 SERIES = {
     "dougong": ("Dougong, on the leader", BLUE, "o"),
     "follower": ("on a follower", ORANGE, "s"),
     "valkey": ("Valkey", GREY, "^"),
 }
-NAMES = {"dougong": "Dougong", "redis": "Syncing Redis", "redis-default": "Default Redis"}
-COLOURS = dict(zip(NAMES, (BLUE, GREY, ORANGE)))
+COLOURS = dict(zip((name for pair in PAIRS for name in pair), (SKY, ORANGE, BLUE, GREY)))
 STYLE = {
     "axes.axisbelow": True,
     "savefig.facecolor": "white",  # With its own background a plot is legible on a dark page.
@@ -62,22 +62,24 @@ def ratios(figure: Figure, records: Records) -> None:
 
 
 def rates(figure: Figure, records: Records) -> None:
-    """The bars of a workload are shares of its highest rate, as the rates differ a hundredfold."""
+    """The bars of a pair are shares of its higher rate, as the workloads differ a hundredfold."""
     found = {(each["load"], each["system"]): each["spread"] for each in records}
-    loads, axes = list(dict.fromkeys(load for load, _ in found)), figure.subplots()
-    figure.set_figheight(1 + 0.45 * len(loads))
-    tops = [max(found[load, system][1] for system in NAMES) for load in loads]
-    for place, (system, label) in enumerate(NAMES.items()):
-        ys = [at + (place - 1) / 4 for at in range(len(loads))]
-        shares = ([x / top for x in found[load, system]] for load, top in zip(loads, tops))
-        lows, medians, highs = zip(*shares)
-        axes.barh(ys, medians, 0.23, color=COLOURS[system], label=label)
-        axes.hlines(ys, lows, highs, "black", linewidth=0.8)
-    axes.set_yticks(range(len(loads)), loads)
-    axes.set(ylim=(len(loads) - 0.4, -0.6))
-    axes.set_xlabel("Rate relative to the fastest system: the median, and the range of the runs")
-    axes.grid(False, axis="y")
-    axes.legend(loc="lower right", bbox_to_anchor=(1, 1), ncol=len(NAMES))
+    loads = list(dict.fromkeys(load for load, _ in found))
+    figure.set_figheight(1.2 + 0.35 * len(loads))
+    for pair, axes in zip(PAIRS, figure.subplots(1, len(PAIRS), sharex=True, sharey=True)):
+        tops = [max(found[load, system][1] for system in pair) for load in loads]
+        for place, system in enumerate(pair):
+            ys = [at + (place - 0.5) / 3 for at in range(len(loads))]
+            shares = ([x / top for x in found[load, system]] for load, top in zip(loads, tops))
+            lows, medians, highs = zip(*shares)
+            axes.barh(ys, medians, 0.31, color=COLOURS[system], label=NAMES[system])
+            axes.hlines(ys, lows, highs, "black", linewidth=0.8)
+        axes.set_yticks(range(len(loads)), loads)
+        axes.set(ylim=(len(loads) - 0.4, -0.6))
+        axes.grid(False, axis="y")
+        axes.legend(loc="lower left", bbox_to_anchor=(0, 1))
+    label = "Rate relative to the faster of the two: the median, and the range of the runs"
+    figure.supxlabel(label, fontsize="medium")
 
 
 def tails(figure: Figure, records: Records) -> None:

@@ -1,4 +1,4 @@
-"""Redis, Valkey, Kvrocks and etcd, as the benchmarks start and load them."""
+"""Redis, Redis Cluster, Valkey, Kvrocks and etcd, as the benchmarks start and load them."""
 
 import base64
 import json
@@ -9,7 +9,7 @@ import sys
 import urllib.request
 
 from lib import VALUE_BYTES, Dougong, Figures, Follower, RespSystem, Server, System, free_port
-from lib import ROOT, output_of, record, run_together, shares, together
+from lib import ROOT, SLOTS, output_of, record, run_together, shares, together
 
 AOF_REWRITE_BYTES_MIN = 64 << 20
 ETCD_KEY = b"key:000000000001"
@@ -27,6 +27,10 @@ class Redis(RespSystem):
     programs = ("redis-server",)
     settings: tuple[str, ...] = ("--appendonly", "yes", "--appendfsync", "always", "--save", "")
 
+    def role_of(self, ports: list[int], number: int) -> list[str]:
+        """Returns the options that make this server what it is among the others."""
+        return ["--replicaof", "127.0.0.1", str(ports[0])] if number else []
+
     def start(self):
         (program,) = self.programs
         record_version(program.removesuffix("-server").title(), program)
@@ -41,9 +45,8 @@ class Redis(RespSystem):
                 *self.settings,
                 "--dir",
                 str(data),
+                *self.role_of(ports, i),
             ]
-            if i > 0:
-                argv += ["--replicaof", "127.0.0.1", str(ports[0])]
             self.servers.append(Server(f"{self.name}-{i}", port, argv))
 
     def is_ready(self):
@@ -76,6 +79,53 @@ class DefaultRedis(Redis):
 
     def __init__(self, count: int) -> None:
         super().__init__(1)
+
+
+class SingleRedis(DefaultRedis):
+    """One server that syncs every write, as one node of Dougong does."""
+
+    name = "redis-single"
+    settings = Redis.settings
+
+
+class RedisCluster(Redis):
+    """Primaries with a replica each, which follow them in `servers`. The settings are default."""
+
+    name = "redis-cluster"
+    settings = ("--cluster-enabled", "yes")
+
+    def __init__(self, count: int) -> None:
+        super().__init__(2 * count)
+        self.shards = tuple(
+            range(SLOTS * n // count, SLOTS * (n + 1) // count) for n in range(count)
+        )
+        self.bus_ports = [free_port() for _ in range(self.count)]
+
+    def role_of(self, ports: list[int], number: int) -> list[str]:
+        return ["--cluster-port", str(self.bus_ports[number])]
+
+    def is_ready(self) -> bool:
+        """Also forms the cluster. Each step is repeated until gossip has made it possible."""
+        if not all(server.ask(b"PING\r\n") for server in self.servers):
+            return False
+        primaries, replicas = self.servers[: len(self.shards)], self.servers[len(self.shards) :]
+        for primary, slots in zip(primaries, self.shards):
+            primary.ask(b"CLUSTER ADDSLOTSRANGE %d %d\r\n" % (slots[0], slots[-1]))
+        for server in self.servers[1:]:
+            if b"cluster_known_nodes:1\r" in server.ask(b"CLUSTER INFO\r\n"):
+                ports = primaries[0].port, self.bus_ports[0]
+                server.ask(b"CLUSTER MEET 127.0.0.1 %d %d\r\n" % ports)
+        for primary, replica in zip(primaries, replicas):
+            if b"role:master" in replica.ask(b"INFO replication\r\n"):
+                name = primary.ask(b"CLUSTER MYID\r\n").partition(b"\n")[2].strip()
+                replica.ask(b"CLUSTER REPLICATE %s\r\n" % name)
+        has_replicas = all(b"state=online" in s.ask(b"INFO replication\r\n") for s in primaries)
+        return has_replicas and all(
+            b"cluster_state:ok" in server.ask(b"CLUSTER INFO\r\n") for server in self.servers
+        )
+
+    def can(self, cell: object) -> bool:
+        return False  # Only Client.timed sends each key to its server.
 
 
 class Valkey(Redis):

@@ -10,7 +10,8 @@ import argparse
 import random
 import struct
 
-from goals import SET_50, VALUE, AnyCell, Client, Goal, Load, Loaded, report, request, run_all
+from goals import SET_50, VALUE, AnyCell, Client, Goal, Load, Loaded, add_once, once, report
+from goals import request, run_all
 from large_objects import CLIENTS, GROWTH_MAX, SmallCache, Unit, cell_of, converse, load_of
 from lib import FOLDER, Cell, Dougong, Figures, Report, System, joined, output_of, run_bench
 from lib import running
@@ -78,6 +79,7 @@ def rates(options: argparse.Namespace) -> Report:
         words = ("XADD", how, "MAXLEN", how, "10000", "*", "f", VALUE)
         cell = cell_of(f"XADD MAXLEN {how} 10000", *words)
         goals += [Goal(cell, SET_50, "rate", 0.9), Goal(cell, "redis", "rate", 0.8, 1.0)]
+    goals = once(goals, options, controls=[SET_50])
     client = Client(options.seconds)
     with running(chosen(SIDE_BY_SIDE, options)) as started:
         for system in started:
@@ -124,6 +126,7 @@ def measure(options: argparse.Namespace) -> Report:
 
 def add_options(parser: argparse.ArgumentParser) -> None:
     add_systems(parser)
+    add_once(parser)
     parser.add_argument("--entries", type=int, default=10_000_000, help="of the longer stream")
 
 

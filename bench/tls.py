@@ -106,8 +106,8 @@ def compare(count: int, options: argparse.Namespace, missed: list[str]) -> list[
                 map(statistics.median, zip(*own)) for own in zip(*runs)
             )
             lines.append(
-                f"| {cell.name} | {count} | {plain_rate:,.0f} | {rate:,.0f} | "
-                f"{plain_us:.2f} | {us:.2f} | {us / plain_us:.2f} |"
+                f"| {cell.name} | {count} | {rate:,.0f} | {rate / plain_rate:.2f} | "
+                f"{us:.2f} | {us / plain_us:.2f} |"
             )
             if round(us / plain_us, 2) > ALLOWED:
                 missed.append(
@@ -123,8 +123,8 @@ def make_certificates() -> None:
 
 def measure(options: argparse.Namespace) -> Report:
     make_certificates()
-    lines = ["", "| | nodes | plain /s | TLS /s | plain CPU µs | TLS CPU µs | TLS : plain |"]
-    lines.append("|---|" + "---:|" * 6)
+    lines = ["", "| | nodes | TLS /s | TLS : plain | TLS CPU µs | TLS : plain |"]
+    lines.append("|---|" + "---:|" * 5)
     missed: list[str] = []
     for count in (1, 3):
         lines += compare(count, options, missed)

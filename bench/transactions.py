@@ -11,7 +11,8 @@ build/dougong.
 
 import argparse
 
-from goals import SET_1, SET_50, UNIT_OF, VALUE, Client, Goal, Load, Loaded, compare, key, request
+from goals import SET_1, SET_50, UNIT_OF, VALUE, Client, Goal, Load, Loaded, add_once, compare, key
+from goals import once, request
 from groups import ManyGroups
 from lib import Cell, Dougong, Report, calibrate, measured, run_bench, running
 from rivals import Etcd, add_systems, chosen
@@ -69,13 +70,19 @@ def contention(system: Dougong, seconds: float) -> list[str]:
 
 def measure(options: argparse.Namespace) -> Report:
     client = Client(options.seconds)
+    goals = once(GOALS, options, lambda goal: (goal.cell, goal.beside) == (SET_50, Etcd.name))
     with running(chosen(KINDS, options)) as systems:
-        lines, missed = compare([Loaded(system, client) for system in systems], GOALS, options)
+        lines, missed = compare([Loaded(system, client) for system in systems], goals, options)
         for system in systems:
             if isinstance(system, Dougong) and options.only.lower() in CONTENTION.name:
                 lines += contention(system, options.seconds)
     return lines, missed
 
 
+def add_options(parser: argparse.ArgumentParser) -> None:
+    add_systems(parser, KINDS)
+    add_once(parser)
+
+
 if __name__ == "__main__":
-    run_bench("Transactions", "transactions", __doc__, measure, lambda p: add_systems(p, KINDS))
+    run_bench("Transactions", "transactions", __doc__, measure, add_options)

@@ -110,10 +110,12 @@ def measure(options: argparse.Namespace) -> Report:
         runs = run_loads(system, options)
         cores = cores_of_guessing(system, options.seconds)
     ratios = [statistics.median(a.p99 / b.p99 for a, b in zip(run, runs[1])) for run in runs]
-    lines = ["", "| GET, 50 clients | /s | p99 ms | p99 : user's | CPU µs |", "|---|" + "---:|" * 4]
-    for name, run, ratio in zip(LOADS, runs, ratios):
-        rate, _, p99, cpu_us = map(statistics.median, zip(*run))
-        lines.append(f"| {name} | {rate:,.0f} | {p99:.2f} | {ratio:.2f} | {cpu_us:.1f} |")
+    lines = ["", "| GET, 50 clients | rate : user's | p99 ms | p99 : user's | CPU : user's |"]
+    lines.append("|---|" + "---:|" * 4)
+    medians = [[*map(statistics.median, zip(*run))] for run in runs]
+    for name, own, ratio in zip(LOADS, medians, ratios):
+        rate, cpu = own[0] / medians[1][0], own[3] / medians[1][3]
+        lines.append(f"| {name} | {rate:.2f} | {own[2]:.2f} | {ratio:.2f} | {cpu:.2f} |")
     lines += ["", f"With only the guessing clients, their node uses {cores:.2f} cores."]
     missed = [f"- p99 with right AUTHs: above {P99_RATIO_MAX}"] * (ratios[2] > P99_RATIO_MAX)
     missed += ["- guessing: more than one worker"] * (cores > CORES_MAX)

@@ -12,7 +12,8 @@ import re
 import time
 
 from goals import TITLES, Goal, cpu_lines, report, run_all
-from lib import Dougong, Figures, Report, free_port, joined, run_bench, run_together, running
+from lib import Dougong, Figures, Report, free_port, joined, record, run_bench, run_together
+from lib import running, typical
 from locks import Locking, Rounds, ZooKeeper, build, rounds_in
 from state import status_bytes
 
@@ -25,6 +26,8 @@ FIRING_MS_MAX = 100
 WARM_UP_SECONDS = 8
 IDLE_SECONDS = 10
 
+SET_DATA = Rounds("setData", SESSIONS, "own", "set")
+GET_DATA = Rounds("getData", SESSIONS, "own", "get")
 CREATE = Rounds("create", SESSIONS, "own", "create")
 WATCHES = Rounds("10,000 watches on one znode fire", 10000, "shared", "watch")
 MEMORY = f"memory (RSS) of all servers with {ZNODES:,} znodes"
@@ -34,8 +37,8 @@ ALTERNATING = [
     for place, far in (("leader", False), ("follower", True))
 ]
 GOALS = [
-    Goal(Rounds("setData", SESSIONS, "own", "set"), ZooKeeper.name, "rate", 2.0),
-    Goal(Rounds("getData", SESSIONS, "own", "get"), ZooKeeper.name, "rate", 1.0),
+    Goal(SET_DATA, ZooKeeper.name, "rate", 2.0),
+    Goal(GET_DATA, ZooKeeper.name, "rate", 1.0),
     Goal(Rounds("lock recipe, own locks", SESSIONS, "own", "lock"), ZooKeeper.name, "rate", 2.0),
     Goal(Rounds("lock recipe, one lock", SESSIONS, "shared", "lock"), ZooKeeper.name, "rate", 2.0),
     Goal(CREATE, ZooKeeper.name, "rate", 2.0),
@@ -128,6 +131,8 @@ def measure(options: argparse.Namespace) -> Report:
         rows = [memory(systems, loaded)] if only.search(MEMORY) else []
         runs = run_all(systems, goals, options)
         rows += [watches(systems)] if only.search(WATCHES.name) else []
+    for (load, system), own in runs.items():
+        record("medians", load=load, system=system, rate=round(typical(own).rate))
     titles = " | ".join(TITLES[each.name] for each in systems)
     head = ["", f"| | {titles} | Required |", "|---|---:|" + "---:|" * len(systems)] if rows else []
     return joined([report(goals, runs), (cpu_lines(goals, runs) + head, []), *rows])
