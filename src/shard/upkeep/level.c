@@ -240,7 +240,12 @@ bool shard_level_permits(struct shard *s, struct shard_request *r, const struct 
     if (s->state.level >= s->options.level_newest) {
         return true; /* The group allows everything that this build knows. */
     }
+    const uint32_t *confirmed = s->options.level_confirmed;
     struct need highest = {.command = command, .level = command->level};
+    /* A script may call any command, and a new leader may not have raised its group yet. */
+    if (command->argument == ARGUMENT_SCRIPTS && confirmed != NULL) {
+        highest.level = MAX(highest.level, *confirmed);
+    }
     if (command->argument == ARGUMENT_WORK) {
         find_highest_inside(r->bytes, &highest);
     } else if (command->argument == ARGUMENT_ZNODES && has_large_request(r->bytes)) {
@@ -253,7 +258,6 @@ bool shard_level_permits(struct shard *s, struct shard_request *r, const struct 
         return true;
     }
     /* From LEVEL_PAGES on, gateways send only commands whose level all nodes have confirmed. */
-    const uint32_t *confirmed = s->options.level_confirmed;
     bool is_confirmed =
         highest.level >= LEVEL_PAGES || (confirmed != NULL && highest.level <= *confirmed);
     if (is_confirmed && highest.level <= s->options.level_newest) {
