@@ -189,24 +189,42 @@ static void fire_write(void *owner, void *item, uint64_t tag)
     send_batch(s, &s->writer, b);
 }
 
-/* Returns the first command whose reply is wrong if just these writes have run, or NULL. */
-static const struct series_command *replay(const struct series_clients *s, unsigned subset)
+/*
+ * Returns the first command whose reply is wrong if just these writes have run, or NULL. One
+ * without a reply may run after later commands (DUP-9), and here does so no sooner than before
+ * `late`.
+ */
+static const struct series_command *replay_with(const struct series_clients *s,
+                                                unsigned subset,
+                                                unsigned late)
 {
     const struct series_batch *b = s->writes;
     const struct series_family *f = &s->families[b->family];
     const struct series_command *wrong = NULL;
     struct series_state state = series_state_copy(&f->states[s->base]);
     struct buf unheard = buf_empty(BUF_UNBOUNDED);
-    for (unsigned i = 0; i < b->count && wrong == NULL; i++) {
-        if (b->replies[i].size > 0) {
-            bool agrees = series_agrees(f, &state, &b->commands[i], &b->replies[i], 1);
-            wrong = agrees ? NULL : &b->commands[i];
-        } else if ((bit_of(b, i) & subset) != 0) {
-            series_run(f, &state, &b->commands[i], &unheard);
+    for (unsigned i = 0, next = 0; i < b->count && wrong == NULL; i++) {
+        for (; i >= late && next < i; next++) {
+            if (b->replies[next].size == 0 && (bit_of(b, next) & subset) != 0) {
+                series_run(f, &state, &b->commands[next], &unheard);
+            }
+        }
+        if (b->replies[i].size > 0 &&
+            !series_agrees(f, &state, &b->commands[i], &b->replies[i], 1)) {
+            wrong = &b->commands[i];
         }
     }
     buf_deinit(&unheard);
     series_state_deinit(&state);
+    return wrong;
+}
+
+static const struct series_command *replay(const struct series_clients *s, unsigned subset)
+{
+    const struct series_command *wrong = replay_with(s, subset, 0);
+    for (unsigned late = 2; wrong != NULL && late < s->writes->count; late++) {
+        wrong = replay_with(s, subset, late) != NULL ? wrong : NULL;
+    }
     return wrong;
 }
 
