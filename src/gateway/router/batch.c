@@ -225,9 +225,9 @@ static bool is_replaced(const struct router *r, const struct router_batch *b)
  * A read that needs other groups returns to its pipeline, as one does that is beyond the turn's
  * budget. So the reads behind it run again, after its owner has taken it over.
  */
-static enum shard_verdict revise(struct router_subrequest *t, enum shard_verdict verdict)
+static inline enum shard_verdict revise(struct router_subrequest *t, enum shard_verdict verdict)
 {
-    if (verdict != SHARD_DONE ||
+    if (!t->request->command->follows_links || verdict != SHARD_DONE ||
         !command_asks_for_gateway(t->request->command, buf_bytes(&t->reply))) {
         return verdict;
     }

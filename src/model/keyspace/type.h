@@ -22,10 +22,12 @@ enum type_layout {
     LAYOUT_BYTES, /* as of a string (string/string.h) */
 };
 
-/* Only trees have operations, and streams and series have no elements, so many rows are nearly
- * empty. */
+/*
+ * Only trees have operations, and streams and series have no elements, so many rows are nearly
+ * empty. Each write looks rows up, which takes only a shift if their size is a power of two.
+ */
 struct type_ops {
-    const char *name; /* as TYPE answers it */
+    _Alignas(128) const char *name; /* as TYPE answers it */
     /* OBJECT ENCODING answers these before and after the tree has got a seed. */
     const char *small_encoding;
     const char *large_encoding;

@@ -25,12 +25,13 @@ static void report_copy(struct shard_changes *c, const struct touch *t)
 static void on_applied(struct view_observer *observer, const struct touch *t)
 {
     struct shard *s = container_of(observer, struct shard_changes, direct.observer)->shard;
-    if (t->database == DATABASE_ZNODES) {
-        return; /* The tree has a feed of its own. */
-    }
-    if (t->database == DATABASE_MARKS && s->options.outbox != NULL &&
-        replica_is_leader(s->replica)) {
-        ts_outbox_note(s->options.outbox, t);
+    if (t->database >= LIMIT_DATABASES) {
+        if (t->database == DATABASE_ZNODES) {
+            return; /* The tree has a feed of its own. */
+        }
+        if (s->options.outbox != NULL && replica_is_leader(s->replica)) {
+            ts_outbox_note(s->options.outbox, t);
+        }
     }
     if (t->object != NULL && t->object->expires_ms != 0) {
         s->timed_databases |= 1u << t->database;

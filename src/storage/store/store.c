@@ -133,15 +133,21 @@ void store_owe(struct store *s, uint64_t bytes)
     s->owed_bytes += bytes;
 }
 
+static bool has_full_buffer(const struct store *s, uint64_t waiting)
+{
+    /* Apply must not wait before a write-back is due. */
+    return waiting > STORE_WRITE_BUFFER_BYTES_MAX ||
+           (waiting > 2 * s->options.write_back_bytes &&
+            waiting > memory_share(s->env, SHARE_WRITE_BUFFER));
+}
+
 bool store_is_pressed(const struct store *s)
 {
-    uint64_t waiting = s->active.bytes + s->writing_back.bytes;
-    /* Apply must not wait before a write-back is due. */
-    uint64_t share = MAX(memory_share(s->env, SHARE_WRITE_BUFFER), 2 * s->options.write_back_bytes);
     /* On a full disk no write-back pays the debt, and deletions must still be applied. */
     bool owes_much = s->owed_bytes >= 2 * (uint64_t)STORE_OWED_BYTES && !store_lacks_space(s);
-    return !s->is_starting && (s->turn_bytes > STORE_TURN_BYTES_MAX || owes_much ||
-                               waiting > MIN(share, STORE_WRITE_BUFFER_BYTES_MAX));
+    return (s->turn_bytes > STORE_TURN_BYTES_MAX || owes_much ||
+            has_full_buffer(s, s->active.bytes + s->writing_back.bytes)) &&
+           !s->is_starting;
 }
 
 void store_delete(struct store *s, struct bytes key)

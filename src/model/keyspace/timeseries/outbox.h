@@ -16,7 +16,7 @@ struct ts_outbox {
     struct group_set unknown; /* These groups may have further queues from before an election. */
 };
 
-/* A leader calls this for each change in DATABASE_MARKS. */
+/* A leader calls this for each change outside the databases of clients. */
 void ts_outbox_note(struct ts_outbox *outbox, const struct touch *touch);
 /* Adds the name of a queue to one of the two sets. It ignores any other bytes. */
 void ts_outbox_put(struct omap *set, struct bytes name);
