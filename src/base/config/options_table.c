@@ -304,7 +304,7 @@ const struct option options_server_table[] = {
     {"--history-value-bytes", "SIZE", OPTION_BYTES, offsetof(struct options, history_value_bytes),
      .may_be_zero = true, .max = LIMIT_HISTORY_VALUE_BYTES, .fallback = "0",
      .topic = OPTION_TOPIC_HISTORY,
-     .help = "the change feed has the values of strings up to this size; 0 for none"},
+     .help = "the change feed has the strings and JSON documents up to this size; 0 for none"},
     {"--log-size", "SIZE", OPTION_BYTES, offsetof(struct options, log_size),
      .fallback = "256mb",
      .topic = OPTION_TOPIC_RESOURCES,
@@ -461,7 +461,7 @@ const struct option options_server_table[] = {
      .help = "ciphers for TLS 1.3, separated by colons. Default: those of OpenSSL."},
     {"--http", "HOST:PORT", OPTION_TEXT, offsetof(struct options, http),
      .topic = OPTION_TOPIC_MONITORING,
-     .help = "address for the console, /metrics, /healthz and /readyz. With --tls-port it\n"
+     .help = "address for the console, /metrics and probes such as /readyz. With --tls-port it\n"
              "speaks HTTPS. Default: none."},
     {"--http-hosts", "NAME,NAME", OPTION_TEXT, offsetof(struct options, http_hosts),
      .topic = OPTION_TOPIC_MONITORING,

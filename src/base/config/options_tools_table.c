@@ -189,7 +189,7 @@ const struct option options_restore_table[] = {
              "writes, if --abort would empty a standby, or --follow --flush a cluster that was\n"
              "promoted or restored."},
     {"--flush", NULL, OPTION_FLAG, offsetof(struct options_restore, flushes),
-     .help = "first delete all keys, functions, marks, named locks and znodes of the cluster, as\n"
+     .help = "first delete all keys, indexes, functions, marks, named locks and znodes, as\n"
              "after a rehearsal. The backup's users replace the cluster's."},
     {"--keep-settings", NULL, OPTION_FLAG, offsetof(struct options_restore, keeps_settings),
      .help = "leave the cluster its own settings, such as maxmemory, instead of the backup's."},
@@ -267,7 +267,7 @@ const struct option options_import_table[] = {
     {"--skip", NULL, OPTION_FLAG, offsetof(struct options_import, skips),
      .help = "leave out what cannot be stored, instead of stopping."},
     {"--flush", NULL, OPTION_FLAG, offsetof(struct options_import, flushes),
-     .help = "first delete all keys, functions, marks and named locks of the cluster, as after a\n"
+     .help = "first delete all keys, indexes, functions, marks and named locks, as after a\n"
              "rehearsal. With --zookeeper, delete its znodes instead, or those of the subtree."},
     {"--follow", "HOST:PORT", OPTION_TEXT, offsetof(struct options_import, follow),
      .help = "instead of reading files, follow this running Redis as a replica. A URL such as\n"

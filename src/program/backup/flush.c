@@ -117,7 +117,8 @@ static void announce(const struct flush *f)
     (void)snprintf(line,
                    sizeof line,
                    "--flush deletes keys: %" PRIu64 ", marks of FENCEMIN: %" PRIu64
-                   ", leases of named locks and sessions: %" PRIu64 "; and all functions%s",
+                   ", leases of named locks and sessions: %" PRIu64
+                   "; and all functions and indexes%s",
                    loading_report_keys(&f->sum),
                    f->sum.keys[DATABASE_MARKS],
                    f->sum.leases,
