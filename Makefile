@@ -70,7 +70,7 @@ endef
 # Ninja uses all cores by itself, and a set-up must end before its build begins.
 .NOTPARALLEL:
 .DEFAULT_GOAL = help
-.PHONY: help setup build build-check build-sim build-all install run quick test test-long test-changed \
+.PHONY: help life setup build build-check build-sim build-all install run quick test test-long test-changed \
 	sim soak mutants fuzz bench fmt lint clean deb package-test build-for-prefix build-fuzz build-scale \
 	build-released test-threads build-trained image image-files image-test build-tests test-for \
 	lint-changed docs build-rates program dist dist-sources dist-test kubernetes-test arm64-test \
@@ -88,6 +88,7 @@ help:
 	@echo 'make proof                all that a release needs, in two to three hours; goes on if stopped'
 	@echo '                          LIST=1 shows its stages, ONLY=stage runs one, ALL=1 plants all defects'
 	@echo 'make test-long            another name for make proof'
+	@echo 'make life MINUTES=60      a cluster under load is upgraded, grows, fails and switches over'
 	@echo 'make test-changed         long tests that the last commits touch, and a share of the rest'
 	@echo 'make test-threads         the tests of sockets, with I/O threads and the thread sanitizer'
 	@echo 'make mutants              plant all defects that some test must catch'
@@ -96,7 +97,7 @@ help:
 	@echo 'make sim SEED=n           replay one simulated run, event by event'
 	@echo 'make soak SEEDS=from-to   many simulated runs'
 	@echo 'make fuzz                 five minutes of fuzzing for each parser'
-	@echo 'make bench                measure for 55 minutes; write the page on performance and bench/results.md'
+	@echo 'make bench                measure for about an hour; write the page on performance and bench/results.md'
 	@echo
 	@echo 'make docs                 the manual as a site with search, in build/site'
 	@echo 'make deb                  a package for this Debian release, in build/'
@@ -230,6 +231,9 @@ proof: setup
 	@exec tools/proof $(ONLY) $(if $(ALL),--all-defects) $(if $(LIST),--list)
 
 test-long: proof
+
+life: build
+	@DOUGONG=$(BUILD)/dougong tests/process/life/hour.py $(if $(MINUTES),--minutes $(MINUTES))
 
 test-changed: setup-long build-all
 	@tools/run-tests changed
