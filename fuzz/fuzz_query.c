@@ -76,7 +76,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct buf searched = buf_empty(BUF_UNBOUNDED);
     struct buf definition = buf_empty(BUF_UNBOUNDED);
     struct search_args args = take_args(&text, &created, &error);
-    schema_definition_append(&definition, 1, args.list, args.left);
+    schema_definition_append(&definition, 1, 0, args.list, args.left);
     struct schema *schema = schema_create(buf_bytes(&definition), &error);
     if (schema != NULL) {
         struct search_request r;
