@@ -182,6 +182,8 @@ void row_waiters(struct plan *plan, struct prng *p)
         .may_kill = prng_chance(p, 800) && plan->kind == PLAN_SWARM,
         .think_us_max = 400 * MS_US,
         .dwell_us_max = 200 * MS_US,
+        /* A pop over groups may lose an attempt to the cut of each of two tools. */
+        .more_rivals = plan_has_backups(plan) ? 2 : 0,
     };
     plan->faults.gap_us_max *= is_alone(plan) ? 2 : 1; /* Delays are judged only between faults. */
 }

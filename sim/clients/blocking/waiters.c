@@ -187,6 +187,7 @@ void waiters_init(struct waiters *w,
     w->prng = world_prng(workload->world, PURPOSE_WAITERS);
     handouts_init(&w->handouts, workload->world);
     fault_free_init(&w->fault_free, watch);
+    w->fault_free.more_rivals = options->more_rivals;
     lineups_init(&w->lineups, workload, &w->handouts, &w->fault_free, &of_lineups);
     for (unsigned i = 0; i < CROWD_SIZE; i++) {
         caller_init(&w->crowd[i], workload, &w->handouts, on_done, w);

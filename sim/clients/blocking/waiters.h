@@ -16,6 +16,7 @@ struct waiters_options {
     bool may_kill; /* see fairness.h */
     uint64_t think_us_max;
     uint64_t dwell_us_max; /* see fairness.h */
+    unsigned more_rivals;  /* see fault_free.h */
 };
 
 struct waiters {
