@@ -258,8 +258,8 @@ def test_limits_of_definitions():
         return f"SCHEMA v VECTOR FLAT 6 TYPE FLOAT32 DIM {count} DISTANCE_METRIC L2".split()
 
     def padded(size):
-        """A definition has a head of 9 bytes, and each argument one of 4."""
-        return ["SCHEMA", "x" * (size - 9 - 4 * 4 - len("iSCHEMATAG")), "TAG"]
+        """A definition has a head of 17 bytes, and each argument one of 4."""
+        return ["SCHEMA", "x" * (size - 17 - 4 * 4 - len("iSCHEMATAG")), "TAG"]
 
     with fresh_client() as client:
         for limit, words, start in [
