@@ -283,6 +283,8 @@ bool cluster_lead_needs(const struct cluster *c, uint32_t number);
 bool cluster_lead_is_fit(const struct cluster *c, uint32_t number);
 /* Hands the group over to that node, if this one leads it and the other is ready. */
 void cluster_lead_pass(struct cluster *c, uint32_t group, uint32_t number);
+/* Returns whether another node would serve badly if it took a group over now (AHEAD-9). */
+bool cluster_lead_is_unready(const struct cluster *c, uint32_t number);
 
 /* reports.c */
 /* Call this every NODE_MESSAGE_EVERY_MS. */

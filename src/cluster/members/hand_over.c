@@ -78,7 +78,7 @@ static bool has_just_come(const struct cluster *c, uint32_t number)
     return since_us == 0 || env_now_us(c->env) - since_us < (uint64_t)PEER_PATIENCE_MS * 1000;
 }
 
-static bool is_unready(const struct cluster *c, uint32_t number)
+bool cluster_lead_is_unready(const struct cluster *c, uint32_t number)
 {
     return has_just_come(c, number) || c->facts[number - 1].said.is_behind_barrier;
 }
@@ -169,14 +169,15 @@ static void rank_for_stop(const struct cluster *c, uint32_t group, struct leader
 {
     if (v->id == c->seats[group].heir && v->health < DISK_HEALTH_SPENT) {
         v->health = DISK_HEALTH_SPENT;
-    } else if (v->health == DISK_HEALTH_SOUND && is_unready(c, replica_node(v->id))) {
+    } else if (v->health == DISK_HEALTH_SOUND && cluster_lead_is_unready(c, replica_node(v->id))) {
         v->health = DISK_HEALTH_SLOW;
     }
 }
 
 static bool is_ready_to_lead(const struct cluster *c, uint32_t number)
 {
-    return cluster_lead_is_fit(c, number) && !cluster_misses(c, number) && !is_unready(c, number);
+    return cluster_lead_is_fit(c, number) && !cluster_misses(c, number) &&
+           !cluster_lead_is_unready(c, number);
 }
 
 static bool is_sending_snapshot(const struct cluster *c, uint32_t group)
@@ -210,7 +211,7 @@ static bool lacks_indexes_alone(const struct cluster *c,
                                 unsigned count)
 {
     for (unsigned i = 0; c->indexes_lacking > 0 && i < count; i++) {
-        if (others[i].is_able && !is_unready(c, replica_node(others[i].id))) {
+        if (others[i].is_able && !cluster_lead_is_unready(c, replica_node(others[i].id))) {
             return true;
         }
     }
@@ -269,7 +270,8 @@ void cluster_lead_pass(struct cluster *c, uint32_t group, uint32_t number)
     for (unsigned i = 0; i < count; i++) {
         const struct leadership_voter *v = &others[i];
         if (replica_node(v->id) == number && v->is_able && v->health == DISK_HEALTH_SOUND &&
-            v->behind <= LEADERSHIP_BEHIND_MAX && v->rank <= own_rank && !is_unready(c, number)) {
+            v->behind <= LEADERSHIP_BEHIND_MAX && v->rank <= own_rank &&
+            !cluster_lead_is_unready(c, number)) {
             hand_over(c, group, v->id, "sound");
         }
     }

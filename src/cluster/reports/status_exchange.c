@@ -221,6 +221,9 @@ void cluster_update_members(struct cluster *c)
         struct members_limits limits = node_members_limits(c->map, g, c->level);
         bool differs = node_members_wished(&now, &c->map->groups[g], limits, facts, &wish);
         differs |= node_members_leave_out(&wish, shard_scrub_state(c->groups[g].shard)->outvoted);
+        for (unsigned i = 0; i < wish.count; i++) {
+            wish.is_unready[i] = cluster_lead_is_unready(c, replica_node(wish.ids[i]));
+        }
         if (differs && replica_set_members(r, &wish) == MEMBERS_BLOCKED) {
             warn_once(c, g);
         }

@@ -25,6 +25,7 @@ struct members_wish {
     unsigned count;
     unsigned voters;
     uint64_t ids[ENGINE_MEMBERS_MAX];
+    bool is_unready[ENGINE_MEMBERS_MAX]; /* It takes over from this leader only if no other can. */
     enum members_way way;
     bool may_leave_one; /* Without this, two voters never become one. */
 };

@@ -75,15 +75,39 @@ static struct members_wish new_voters(const struct engine_config *joint)
     return set;
 }
 
-static void hand_over(struct replica *r, const struct members_wish *wish)
+static bool is_unready(const struct members_wish *wish, uint64_t id)
+{
+    for (unsigned i = 0; i < wish->count; i++) {
+        if (wish->ids[i] == id) {
+            return wish->is_unready[i];
+        }
+    }
+    return false;
+}
+
+static bool is_better_heir(const struct replica *r,
+                           const struct members_wish *wish,
+                           uint64_t id,
+                           uint64_t other)
+{
+    if (is_unready(wish, id) != is_unready(wish, other)) {
+        return is_unready(wish, other);
+    }
+    return replica_match(r, id) > replica_match(r, other);
+}
+
+static void hand_over(struct replica *r,
+                      const struct engine_config *now,
+                      const struct members_wish *wish)
 {
     uint64_t again_ms =
         (uint64_t)TRANSFER_AGAIN_ELECTIONS * replica_patience_ms(r, r->transfer.target);
+    struct members_wish heirs = engine_config_is_joint(now) ? new_voters(now) : *wish;
     uint64_t heir = 0;
-    for (unsigned i = 0; i < wish->voters; i++) {
-        uint64_t id = wish->ids[i];
+    for (unsigned i = 0; i < heirs.voters; i++) {
+        uint64_t id = heirs.ids[i];
         if (replica_condition(r, id) == MEMBER_CURRENT &&
-            (heir == 0 || replica_match(r, id) > replica_match(r, heir))) {
+            (heir == 0 || is_better_heir(r, wish, id, heir))) {
             heir = id;
         }
     }
@@ -103,8 +127,7 @@ enum members_step replica_set_members(struct replica *r, const struct members_wi
     struct engine_config next = {0};
     enum members_step step = members_next(&now, wish, condition_of, r, &next);
     if (step == MEMBERS_HAND_OVER) {
-        struct members_wish heirs = engine_config_is_joint(&now) ? new_voters(&now) : *wish;
-        hand_over(r, &heirs);
+        hand_over(r, &now, wish);
     } else if (step == MEMBERS_CHANGE) {
         if (engine_config_is_joint(&next)) {
             reached("consensus: several votes move at once");
