@@ -403,6 +403,7 @@ static bool begin_with_flush(struct follower *f)
         return join_load(f, false);
     }
     survey_init(&survey, t);
+    rights_check_stream(&survey.rights);
     if (await_dumps(f) && survey_dumps(f, &survey) && is_latest(t, &seen) && join_load(f, false) &&
         t->is_owner && follow_may_replace(f)) {
         note_receiving(f);

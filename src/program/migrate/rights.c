@@ -91,6 +91,7 @@ void rights_check_key(struct rights_check *c, const struct rdb_item *item)
     bool is_whole = recreate_is_whole(item, RECREATE_WHOLE_WEIGHT) && !rdb_item_is_series(item);
     c->needs |= is_whole ? 0 : 1u << item->type;
     c->needs |= rdb_item_is_bitmap(item) ? FOR_BITMAPS : 0;
+    c->types |= 1u << item->type;
     if (c->tries_keys) {
         batch_begin(&c->keys, 0, "SET");
         batch_add_all(&c->keys, (struct bytes[]){item->key, bytes_of_text("0")}, 2);
@@ -100,13 +101,20 @@ void rights_check_key(struct rights_check *c, const struct rdb_item *item)
     }
 }
 
+/* Only a master that has the types of a module is expected to write them. */
+static bool is_expected(const struct rights_check *c, const struct command *command)
+{
+    return command->section <= SECTION_STREAM ||
+           (command->section == SECTION_JSON && (c->types & FOR(JSON)) != 0) ||
+           (command->section == SECTION_BLOOM && (c->types & FOR(BLOOM)) != 0);
+}
+
 /* A master sends no blocking command, and a user may well be denied the dangerous ones. */
 static void add_write(void *context, const struct command *command)
 {
     struct rights_check *c = context;
     unsigned kinds = CATEGORY_WRITE | CATEGORY_BLOCKING | CATEGORY_DANGEROUS;
-    if (command->section > SECTION_STREAM ||
-        (command_categories(command) & kinds) != CATEGORY_WRITE) {
+    if (!is_expected(c, command) || (command_categories(command) & kinds) != CATEGORY_WRITE) {
         return;
     }
     batch_begin(&c->keys, 0, command->name);
@@ -117,11 +125,14 @@ static void add_write(void *context, const struct command *command)
 
 void rights_check_stream(struct rights_check *c)
 {
-    command_each(add_write, c);
+    c->tries_stream = true;
 }
 
 bool rights_check_end(struct rights_check *c)
 {
+    if (c->tries_stream) {
+        command_each(add_write, c);
+    }
     for (size_t i = 0; i < COUNT_OF(samples); i++) {
         if (samples[i].need == ALWAYS || (samples[i].need & c->needs) != 0) {
             batch_begin(&c->keys, 0, samples[i].words);

@@ -205,6 +205,17 @@ def test_series_come_from_a_running_master() -> None:
     check_goes_on(node, master.store)
 
 
+def test_no_flush_for_a_user_who_could_not_follow_the_documents() -> None:
+    master, node = new_master(), new_node()
+    master.write("JSON.SET document $ [1]")
+    done(node, "SET", "kept", 1)
+    done(node, *"ACL SETUSER mover on nopass ~* +@all -json.arrappend -bf.add".split())
+    words = "import", "--follow", master.address, "--flush", "--user", "mover", "--pass", "any"
+    said = node.verb(*words, status=1)
+    check(said.count("cannot send") == 1 and "json.arrappend" in said, said)
+    check_eq(node.call("GET", "kept"), b"1", "the key")
+
+
 def test_a_later_run_finds_the_series_and_those_that_no_command_names() -> None:
     master, node = new_master(), new_node()
     asked: list[list[bytes]] = []
@@ -300,6 +311,7 @@ if __name__ == "__main__":
             test_no_dump_is_written_before_each_series_is_named,
             test_a_series_in_a_file_is_named_and_can_be_skipped,
             test_series_come_from_a_running_master,
+            test_no_flush_for_a_user_who_could_not_follow_the_documents,
             test_a_later_run_finds_the_series_and_those_that_no_command_names,
             test_a_write_that_ends_the_pause_is_not_lost,
             test_a_series_may_expire_amid_the_pause,
