@@ -525,6 +525,14 @@ static bool must_end_check(const struct backup_follower *f)
     return is_stopping(f) && now_ms(f) >= f->check_end_ms;
 }
 
+static void pause_check(struct backup_follower *f)
+{
+    if (f->check_pause_ms > 0 && now_ms(f) >= f->check_pause_ms) {
+        write_delta_between(f);
+        f->check_pause_ms = next_pause_ms(f);
+    }
+}
+
 static enum status check_file(struct backup_follower *f, struct backup_file file)
 {
     struct reading r = {0};
@@ -536,10 +544,7 @@ static enum status check_file(struct backup_follower *f, struct backup_file file
                 s = refuse_stopped(f);
                 break;
             }
-            if (f->check_pause_ms > 0 && now_ms(f) >= f->check_pause_ms) {
-                write_delta_between(f);
-                f->check_pause_ms = next_pause_ms(f);
-            }
+            pause_check(f);
         }
         s = s == STATUS_NOT_FOUND ? STATUS_OK : s;
     }
@@ -591,6 +596,7 @@ static void check_chain(struct backup_follower *f)
     size_t left = full != NULL ? listing.count - (size_t)(full - listing.files) : 0;
     f->check_pause_ms = is_stopping(f) ? 0 : next_pause_ms(f);
     while (s == STATUS_OK && left > 0 && !must_end_check(f)) {
+        pause_check(f); /* Most deltas of a quiet cluster have no record. */
         s = check_file(f, full[--left]);
     }
     f->check_due_ms = now_ms(f) + MAX(CHECK_CUTS * f->options.every_ms,
