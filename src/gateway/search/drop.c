@@ -31,8 +31,9 @@ static size_t take_group(const struct slot_table *slots,
 }
 
 /*
- * After a split the keys are divided anew. Each call has the type before its keys, so keys[-1] must
- * be spare.
+ * It asks one group at a time, so that an error can say whether anything has been deleted. After a
+ * split the keys are divided anew. Each call has the type before its keys, so keys[-1] must be
+ * spare.
  */
 static bool delete_keys(struct routine *routine,
                         struct dropping *d,
