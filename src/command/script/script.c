@@ -79,6 +79,16 @@ bool scripts_kill(struct scripts *s, bool are_functions)
     return has_killed;
 }
 
+bool scripts_is_killed(const struct scripts *s, const struct view *view)
+{
+    list_each(link, &s->running) {
+        if (script_of(link)->view == view) {
+            return script_of(link)->is_killed;
+        }
+    }
+    return false;
+}
+
 uint64_t scripts_oldest_age_us(const struct scripts *s)
 {
     return s->running_count > 0 ? env_now_us(s->env) - script_of(s->running.next)->started_us : 0;

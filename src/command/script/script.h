@@ -94,6 +94,8 @@ struct script {
  */
 MUST_CHECK bool script_begin(struct script *script, struct scripts *scripts, struct view *view);
 enum script_end script_end(struct script *script, enum sandbox_result result, struct buf *reply);
+/* Returns whether a KILL has hit the script that runs on this view. */
+bool scripts_is_killed(const struct scripts *s, const struct view *view);
 /* Returns for how long the oldest script or function has been running, or 0. */
 uint64_t scripts_oldest_age_us(const struct scripts *s);
 /* Returns the function that has been running longest, or NULL. */

@@ -56,16 +56,7 @@ static bool has_time(struct txn *t)
 
 static bool is_killed(const struct txn *t, const struct command_call *call)
 {
-    if (!call->is_in_script) {
-        return false;
-    }
-    list_each(link, &t->m->options.scripts->running) {
-        const struct script *script = container_of(link, struct script, link);
-        if (script->view == call->view) {
-            return script->is_killed;
-        }
-    }
-    return false;
+    return call->is_in_script && scripts_is_killed(t->m->options.scripts, call->view);
 }
 
 /* The time of the whole command counts, because the gateway judges the changed keys in it. */
