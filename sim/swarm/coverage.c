@@ -5,25 +5,12 @@
 
 #include "base/env/shares.h"
 #include "cluster/identity/bootstrap.h"
+#include "sim/checkers/repeats.h"
 #include "sim/run_internal.h"
 
 #define LONG_OPERATIONS_MIN 300u
 #define AMID_FAULTS(tally) tally_is_contained(&r->tally)
 #define STRUCK(fault) (r->world.fault_count[SIM_FAULT_##fault] > 0)
-
-static void add_if_named(void *ctx, const struct coverage_point *point)
-{
-    struct coverage_point *wanted = ctx;
-    wanted->count += strcmp(point->what, wanted->what) == 0 ? point->count : 0;
-}
-
-/* No client can tell that some things have happened, so coverage points have to show them. */
-static uint64_t count_of(const char *point)
-{
-    struct coverage_point wanted = {.what = point};
-    reached_each(add_if_named, &wanted);
-    return wanted.count;
-}
 
 static bool has_changed_members(const struct run *r)
 {
@@ -48,12 +35,12 @@ static bool has_had_link_fault(const struct run *r)
 
 static bool has_mixed_builds(const struct run *r)
 {
-    return r->plan.env.older_build_per_mille > 0 && count_of("sim: a node is upgraded") > 0;
+    return r->plan.env.older_build_per_mille > 0 && times_reached("sim: a node is upgraded") > 0;
 }
 
 static bool has_small_node(const struct run *r)
 {
-    return r->workload.operations > 0 && count_of("sim: a node has little memory") > 0;
+    return r->workload.operations > 0 && times_reached("sim: a node has little memory") > 0;
 }
 
 uint64_t coverage_active_rows(const struct run *r)
