@@ -7,14 +7,25 @@ import random
 import shutil
 import subprocess
 import threading
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import helpers  # noqa: F401
 from distant import Distant
-from lib import check, check_eq, die_with_parent, long, run, sample_or_all, temp_dir, wait_until
+from lib import (
+    Client,
+    check,
+    check_eq,
+    die_with_parent,
+    long,
+    run,
+    sample_or_all,
+    temp_dir,
+    wait_until,
+)
 from load import info, value_of
-from members import SETTLE_SECONDS, VERB_SECONDS, Members, Dataset, check_says
+from members import SETTLE_SECONDS, VERB_SECONDS, Member, Members, Dataset, check_says
 from released_state import (
     MARK,
     check_refused,
@@ -278,6 +289,54 @@ def test_users_that_change_without_a_pause() -> None:
     restored = Members(1).start().nodes[0]
     restored.verb("restore", file, "--flush")
     check({b"early", b"job0"} <= set(restored.call("ACL", "USERS")), "the restored users")
+
+
+def load_function(client: Client, number: int) -> None:
+    text = f"#!lua name=app\nredis.register_function('f', function() return {number} end)"
+    check_eq(client.call("FUNCTION", "LOAD", "REPLACE", text), b"app", "FUNCTION LOAD")
+
+
+@contextlib.contextmanager
+def far_from(change: Callable[[Client, int], None]) -> Iterator[Member]:
+    """Gives a node that leads nothing, while the two others make one change after another."""
+    with Distant(3, 1) as cluster, ThreadPoolExecutor() as pool:
+        near = cluster.start().leader(0)
+        far = next(node for node in cluster.nodes if node not in (near, cluster.leader(1)))
+        for node in cluster.nodes:
+            if node is not far:
+                cluster.relay.link(node.number, far.number, 100)
+        done = threading.Event()
+
+        def keep_changing() -> None:
+            for number in itertools.takewhile(lambda _: not done.is_set(), itertools.count(2)):
+                change(client, number)
+
+        with near.client() as client:
+            change(client, 1)
+            changes = pool.submit(keep_changing)
+            try:
+                yield far
+            finally:
+                done.set()
+                changes.result()
+        cluster.kill_all()
+
+
+@long("src/gateway/routine/series.c")
+def test_a_far_node_reads_functions_that_change_without_a_pause() -> None:
+    loaded = []
+
+    def change(client: Client, number: int) -> None:
+        load_function(client, number)
+        loaded.append(number)
+
+    with far_from(change) as far:
+        for _ in range(3):
+            least = loaded[-1]
+            result = far.call("FCALL", "f", 0)
+            check(isinstance(result, int) and result >= least, f"{result} after loading {least}")
+            state = far.call("DOUGONG", "CATALOG", "READ")
+            check(isinstance(state, list), f"the catalog of a backup: {state}")
 
 
 def test_loading_the_same_library_again_repeats_no_cut() -> None:
