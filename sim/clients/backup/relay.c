@@ -3,6 +3,8 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "sim/checkers/excuses.h"
+#include "sim/checkers/repeats.h"
 #include "sim/clients/client.h"
 
 #define KEYS 8u
@@ -139,7 +141,10 @@ unsigned relay_judge(const struct relay *r, struct image *m, unsigned done)
     }
     for (unsigned step = count; step <= r->done; step++) {
         enum kind kind = kind_of(r, step);
-        if (kind != KIND_SCRIPT && has_step(m, kind, step)) {
+        bool may_be_later = (kind == KIND_USER || kind == KIND_LIBRARY) &&
+                            times_reached("backup: the catalog is that from behind the cut") > 0;
+        if (kind != KIND_SCRIPT && has_step(m, kind, step) &&
+            !excuse_if(EXCUSE_LATER_CATALOG, may_be_later)) {
             world_fail(r->tool.world, "a backup has step %u without step %u", step, count);
         }
     }

@@ -184,28 +184,25 @@ static enum status read_ancestry(struct take *t)
 }
 
 /*
- * Users may change without a pause, as where each job gets one. After half of the patience, the
- * backup has those from just behind its cut, which miss no change that was answered before it.
+ * Users may change without a pause, as where each job gets one, and so may functions and indexes.
+ * After half of the patience, the backup has those from just behind its cut, which miss no change
+ * that was answered before it.
  */
 static enum status read_after_cut(struct take *t, struct backup_catalog *inout_catalog)
 {
     struct backup_catalog before = *inout_catalog;
     uint64_t now_ms = t->link->now_ms(t->link);
-    bool takes_later_users = t->later_users_ms != 0 && now_ms >= t->later_users_ms;
-    if (takes_later_users) {
-        reached("backup: the users are those from behind the cut");
+    if (t->later_catalog_ms != 0 && now_ms >= t->later_catalog_ms) {
+        reached("backup: the catalog is that from behind the cut");
         buf_clear(&t->catalog, SIZE_MAX);
+        return backup_catalog_read(t->link, inout_catalog, &t->catalog);
     }
-    enum status s =
-        backup_catalog_read(t->link, inout_catalog, takes_later_users ? &t->catalog : NULL);
-    if (s == STATUS_OK && takes_later_users) {
-        before.users_version = inout_catalog->users_version;
-    }
+    enum status s = backup_catalog_read(t->link, inout_catalog, NULL);
     if (s != STATUS_OK || backup_catalog_is_same(before, *inout_catalog)) {
         return s;
     }
-    if (t->later_users_ms == 0 && before.users_version != inout_catalog->users_version) {
-        t->later_users_ms = now_ms + t->retry.patience_ms / 2;
+    if (t->later_catalog_ms == 0) {
+        t->later_catalog_ms = now_ms + t->retry.patience_ms / 2;
     }
     return error_set(&t->link->error, STATUS_BUSY, "users or functions change all the time");
 }
@@ -273,7 +270,7 @@ static void fill_manifest(struct take *t)
 
 enum status take_cut(struct take *t)
 {
-    t->later_users_ms = 0;
+    t->later_catalog_ms = 0;
     enum status s = client_persist(&t->retry, cut, t);
     s = s == STATUS_OK && t->every_ms > 0 ? client_persist(&t->retry, sum_catalog, t) : s;
     if (s == STATUS_OK) {

@@ -33,7 +33,7 @@ struct take {
     struct buf records;                      /* received, and not written yet */
     struct backup_versions versions;
     uint64_t catalog_versions; /* their sum from LEVEL_SWITCHOVER on, and otherwise 0 */
-    uint64_t later_users_ms;   /* From then on, the users need not be of the cut; or 0. */
+    uint64_t later_catalog_ms; /* From then on, the catalog need not be of the cut; or 0. */
     uint64_t script_cursor;
     struct buf lost; /* the groups that have failed the last probe, as the cluster lists them */
     int64_t backlog_steps;      /* how far those groups had come with their backlogs, or 0 */

@@ -339,6 +339,25 @@ def test_a_far_node_reads_functions_that_change_without_a_pause() -> None:
             check(isinstance(state, list), f"the catalog of a backup: {state}")
 
 
+@long("src/program/backup/take")
+def test_functions_and_indexes_that_change_without_a_pause() -> None:
+    def change(client: Client, number: int) -> None:
+        load_function(client, number)
+        client.call("FT.CREATE", f"job{number}", "PREFIX", 1, "job:", "SCHEMA", "state", "TAG")
+        client.call("FT.DROPINDEX", f"job{number - 1}")
+        check_eq(client.call("SET", "number", number), "OK", "SET")
+
+    file = Path(temp_dir(), "functions.dgb")
+    with far_from(change) as far:
+        far.verb("backup", file)
+    restored = Members(1).start().nodes[0]
+    restored.verb("restore", file, "--flush")
+    at_cut = int(restored.call("GET", "number"))
+    check(restored.call("FCALL", "f", 0) >= at_cut, "the function is older than the keys")
+    indexes = [int(name[3:]) for name in restored.call("FT._LIST")]
+    check(indexes and min(indexes) >= at_cut, f"the indexes {indexes} beside the keys of {at_cut}")
+
+
 def test_loading_the_same_library_again_repeats_no_cut() -> None:
     node = Members(1).start().nodes[0]
     versions = []
