@@ -210,6 +210,39 @@ def test_reads_go_on_if_the_replayed_rows_do_not_fit():
         check_eq(node.stop(), 0, "exit status")
 
 
+@long("src/node/node_start.c")
+def test_a_replay_that_fits_neither_disk_nor_memory_says_so():
+    """A node with much memory has flushed nothing, and returns with little."""
+    with Disk(4000) as disk:
+        options = ["--disk-reserve", "256mb", "--memory-limit"]
+        node = Server(data=disk.data, node_options=[*options, "4gb"]).start()
+        values = {}
+        with node.client() as client:
+            for _ in range(115):
+                values = {f"k:{i}": os.urandom(20000) for i in range(100)}
+                client.pipeline([("SET", key, value) for key, value in values.items()])
+        node.kill()
+        # Another program has taken all that a start could free.
+        for path in [*Path(disk.data).glob("reserve*"), *Path(disk.data).glob("log/*.new")]:
+            path.unlink()
+        disk.grow(4000 - disk.free_bytes() // MIB + 2)
+        node = Server(data=disk.data, node_options=[*options, "256mb"])
+        for _ in range(2):
+            node.spawn()
+            wait_until(lambda: answers(node) or not node.is_running(), RESUME_SECONDS, "a start")
+            if node.is_running():  # On a busy machine, a sync may have shortened the replay.
+                peak = node.memory_bytes("VmHWM") // MIB
+                check(peak < 256, f"it has started with {peak} MiB")
+                node.kill()
+                break
+            check_eq(node.process.returncode, 1, "exit status")
+            check("does not fit into memory" in node.said().splitlines()[-1], node.said())
+        disk.grow(4000)
+        with node.start().client() as client:
+            check(all(client.call("GET", key) == values[key] for key in values), "the values")
+        check_eq(node.stop(), 0, "exit status")
+
+
 def test_a_node_starts_whose_last_compaction_took_all_space():
     """A compaction that dies with its node leaves tables that the store does not name."""
     with Disk(DISK_MIB) as disk:
@@ -244,6 +277,7 @@ if __name__ == "__main__":
             test_reads_go_on_after_a_restart_on_spent_disks,
             test_a_node_starts_and_frees_space_without_a_free_byte,
             test_reads_go_on_if_the_replayed_rows_do_not_fit,
+            test_a_replay_that_fits_neither_disk_nor_memory_says_so,
             test_a_node_starts_whose_last_compaction_took_all_space,
         ],
         WATCHDOG_SECONDS,
