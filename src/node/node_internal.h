@@ -96,12 +96,26 @@ struct last_backup {
     bool is_fetching; /* A worker reads its row. */
 };
 
+/* This job notes damage in DIR/store. A worker owns it while is_under_way is set. */
+struct damage_marker {
+    struct env_work work;
+    struct env *env;
+    const char *dir;
+    char name[sizeof "damaged.4294967295.18446744073709551615"];
+    enum status status;
+    uint64_t retry_us;
+    bool is_under_way;
+    bool is_written;
+};
+
 struct node_scrub {
+    struct damage_marker marker;
     uint64_t look_us;
     uint64_t finished_ms;   /* of the last scrub of the node's first group */
     uint64_t damaged_id;    /* of the replica in which damage was found, or 0 */
     uint64_t held_until_us; /* No compaction begins until then; 0 without damage. */
     uint32_t damaged_group;
+    bool is_damaged;
     bool has_looked;
     bool wants_rebuild;
 };
@@ -360,6 +374,8 @@ void node_note_rates(struct node *node);
 uint64_t node_applied_entries(void *owner);
 
 /* node_scrub.c */
+/* Learns of damage that an earlier start has found. Call it before the store opens. */
+void node_scrub_recall(struct node *node);
 void node_scrub_flush(struct node *node);
 
 /* node_locks.c */
@@ -406,6 +422,8 @@ void node_pubsub_flush(struct node *node, uint64_t now_us);
 /* node_users.c */
 struct acl_options node_users_options(struct node *node);
 void node_users_flush(struct node *node);
+/* Makes a file durable, unless it exists. This blocks, so it is for workers. */
+enum status node_create_file(struct env *env, const char *dir, const char *name, struct bytes text);
 
 /* node_limit.c */
 void node_limit_start(struct node *node);

@@ -3,10 +3,13 @@
  * groups share the tables of the store, so only a rebuild gets rid of a damaged one.
  */
 #include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
 
 #include "node/node_internal.h"
 
 #define LOOK_US (100 * MS_US)
+#define MARKER_PREFIX "damaged."
 /* Without compactions, reads slow down and the disk fills. So they wait for a rebuild only so long.
  */
 #define REBUILD_WAIT_US (UINT64_C(3600) * SECOND_US)
@@ -27,25 +30,95 @@ static void renew_log(struct node *node)
     }
 }
 
-/* Returns true once a majority of the damaged group has agreed without this node's replica. */
-static bool is_outvoted(struct node *node, uint32_t group)
+/*
+ * An empty file beside the tables names the damaged replica. So it cannot be torn, takes no space,
+ * and leaves with the tables in a rebuild.
+ */
+static void read_marker(void *ctx, const char *name)
 {
-    const struct replica *r = node->groups[group].replica;
+    struct node *node = ctx;
+    char *rest = NULL;
+    if (strncmp(name, MARKER_PREFIX, strlen(MARKER_PREFIX)) != 0) {
+        return;
+    }
+    uint64_t group = strtoull(name + strlen(MARKER_PREFIX), &rest, 10);
+    if (*rest == '.' && group <= LIMIT_GROUPS) {
+        node->scrub.damaged_group = (uint32_t)group;
+        node->scrub.damaged_id = strtoull(rest + 1, NULL, 10);
+        node->scrub.is_damaged = node->scrub.marker.is_written = true;
+    }
+}
+
+void node_scrub_recall(struct node *node)
+{
+    /* A new node has no such directory, and the engine reports one that cannot be read. */
+    enum status s = env_dir_list(node->env, node->store_dir, read_marker, node);
+    (void)s;
+}
+
+static void mark_run(struct env_work *work)
+{
+    struct damage_marker *m = container_of(work, struct damage_marker, work);
+    m->status = node_create_file(m->env, m->dir, m->name, (struct bytes){0});
+}
+
+/* A failure is only a reason to try again, since a halt would prevent the rebuild. */
+static void mark_done(struct env_work *work)
+{
+    struct damage_marker *m = container_of(work, struct damage_marker, work);
+    m->is_under_way = false;
+    m->is_written = m->status == STATUS_OK;
+    m->retry_us = env_now_us(m->env) + SECOND_US;
+}
+
+/* Once the replica has been replaced, no scrub meets the damaged table again. */
+static void note_damage(struct node *node)
+{
     struct node_scrub *own = &node->scrub;
-    if (r == NULL) {
-        return true;
-    }
-    if (own->damaged_id == 0 || own->damaged_group != group) {
-        own->damaged_id = replica_id(r);
+    struct damage_marker *m = &own->marker;
+    uint32_t group = cuts_damaged_group(node->cuts);
+    if (group != CUTS_NO_DAMAGE && (!own->is_damaged || own->damaged_group != group)) {
+        const struct replica *r = node->groups[group].replica;
+        own->damaged_id = r != NULL ? replica_id(r) : 0;
         own->damaged_group = group;
+        own->is_damaged = true;
     }
-    return replica_id(r) != own->damaged_id ||
-           shard_scrub_state(node->groups[group].shard)->outvoted == own->damaged_id;
+    const char *dir = node->disk.options.rocks_dir;
+    if (own->is_damaged && dir != NULL && !m->is_written && !m->is_under_way &&
+        env_now_us(node->env) >= m->retry_us) {
+        *m = (struct damage_marker){
+            .work = {.run = mark_run, .done = mark_done},
+            .env = node->env,
+            .dir = dir,
+            .is_under_way = true,
+        };
+        (void)snprintf(m->name,
+                       sizeof m->name,
+                       MARKER_PREFIX "%" PRIu32 ".%" PRIu64,
+                       own->damaged_group,
+                       own->damaged_id);
+        env_work_submit(node->env, &m->work);
+    }
+}
+
+/* Returns true once a majority of the damaged group has agreed without this node's replica. */
+static bool is_outvoted(const struct node *node)
+{
+    const struct node_scrub *own = &node->scrub;
+    bool is_known = own->damaged_group < node_groups_max(node);
+    const struct replica *r = is_known ? node->groups[own->damaged_group].replica : NULL;
+    return r == NULL || replica_id(r) != own->damaged_id ||
+           shard_scrub_state(node->groups[own->damaged_group].shard)->outvoted == own->damaged_id;
 }
 
 /* The old files are kept, so the new ones must fit beside them. */
 static bool may_rebuild(const struct node *node)
 {
+    /* After a start, the groups' members and disputes are outdated until the node has caught up. */
+    if (cuts_damaged_group(node->cuts) == CUTS_NO_DAMAGE &&
+        !cluster_has_caught_up(&node->cluster)) {
+        return false;
+    }
     uint64_t bytes = log_disk_bytes(&node->log);
     group_set_each(g, &node->held) {
         const struct scrub_state *state = shard_scrub_state(node->groups[g].shard);
@@ -68,9 +141,14 @@ static void avoid_damage(struct node *node, uint64_t now_us)
 void node_scrub_flush(struct node *node)
 {
     uint64_t now_us = env_now_us(node->env);
-    uint32_t group = cuts_damaged_group(node->cuts);
+    if (node->cluster.state == NODE_STATE_RUNNING || node->cluster.state == NODE_STATE_DRAINING) {
+        note_damage(node);
+    }
+    if (node->cluster.state != NODE_STATE_RUNNING) {
+        return;
+    }
     scrub_flush(&node->services.scrub);
-    if (group != CUTS_NO_DAMAGE) {
+    if (node->scrub.is_damaged) {
         avoid_damage(node, now_us);
     }
     if (now_us < node->scrub.look_us || !node->cluster.has_started_groups) {
@@ -78,7 +156,7 @@ void node_scrub_flush(struct node *node)
     }
     node->scrub.look_us = now_us + LOOK_US;
     renew_log(node);
-    if (group != CUTS_NO_DAMAGE && !node->scrub.wants_rebuild && is_outvoted(node, group) &&
+    if (node->scrub.is_damaged && !node->scrub.wants_rebuild && is_outvoted(node) &&
         may_rebuild(node) && scrub_has_rebuild_turn(&node->services.scrub) &&
         node_want_stop(node)) {
         reached("scrub: a damaged node rebuilds itself");
@@ -86,7 +164,7 @@ void node_scrub_flush(struct node *node)
                 ENV_LEVEL_WARNING,
                 "store_damaged group=%" PRIu32
                 ": the node sets its files aside, and is filled anew",
-                group);
+                node->scrub.damaged_group);
         node->scrub.wants_rebuild = true;
     }
 }

@@ -91,6 +91,7 @@ static bool is_disk_at_rest(const struct node *node)
 {
     return !store_is_busy(&node->store) && !disk_watch_is_busy(&node->disk.watch) &&
            !node->cluster.identity_write.is_under_way && !node->users_marker.is_under_way &&
+           !node->scrub.marker.is_under_way &&
            (node->snapshots == NULL || !snapshots_is_busy(node->snapshots));
 }
 

@@ -153,9 +153,7 @@ static void tidy_up(struct node *node)
     node_users_flush(node);
     node_loading_flush(node);
     node_last_backup_flush(node);
-    if (node->cluster.state == NODE_STATE_RUNNING) {
-        node_scrub_flush(node);
-    }
+    node_scrub_flush(node);
     cluster_copies_flush(&node->cluster);
     node_stop_flush(node);
 }

@@ -100,16 +100,18 @@ struct acl_options node_users_options(struct node *node)
     return o;
 }
 
-static enum status create(const struct users_marker *m, const char *path)
+enum status node_create_file(struct env *env, const char *dir, const char *name, struct bytes text)
 {
+    char path[DISK_PATH_BYTES];
     struct env_file *file = NULL;
-    enum status s = env_file_open(m->env, path, ENV_OPEN_CREATE, &file);
+    disk_path(path, dir, name);
+    enum status s = env_file_open(env, path, ENV_OPEN_CREATE, &file);
     if (s == STATUS_OK) {
-        s = m->copy.size > 0 ? env_file_write(m->env, file, 0, buf_bytes(&m->copy)) : STATUS_OK;
-        s = s == STATUS_OK ? env_file_sync(m->env, file) : s;
-        env_file_close(m->env, file);
+        s = text.size > 0 ? env_file_write(env, file, 0, text) : STATUS_OK;
+        s = s == STATUS_OK ? env_file_sync(env, file) : s;
+        env_file_close(env, file);
     }
-    return s == STATUS_OK || s == STATUS_EXISTS ? env_dir_sync(m->env, m->dir) : s;
+    return s == STATUS_OK || s == STATUS_EXISTS ? env_dir_sync(env, dir) : s;
 }
 
 /* The old copy goes first, so that a full disk does not preserve a revoked password. */
@@ -117,10 +119,11 @@ static void write_run(struct env_work *work)
 {
     struct users_marker *m = container_of(work, struct users_marker, work);
     char path[DISK_PATH_BYTES];
-    disk_path(path, m->dir, m->is_written ? COPY_FILE : USERS_FILE);
+    const char *name = m->is_written ? COPY_FILE : USERS_FILE;
+    disk_path(path, m->dir, name);
     m->status = m->is_written ? env_file_remove(m->env, path) : STATUS_OK;
     if (m->status == STATUS_OK || m->status == STATUS_NOT_FOUND) {
-        m->status = create(m, path);
+        m->status = node_create_file(m->env, m->dir, name, buf_bytes(&m->copy));
     }
 }
 

@@ -201,6 +201,7 @@ struct store_rocks_options {
     /* This many tables stay open, plus a few during compaction. 0 means STORE_FILES_MAX. */
     uint32_t open_files;
     bool is_temporary; /* The store is read once and discarded, so no table is ever rewritten. */
+    bool holds_compactions; /* from the start, as after store_hold_compactions */
     const struct table_files *table_files;
     const struct cipher_key *data_key; /* It is copied. NULL leaves the files plain. */
 };

@@ -677,6 +677,7 @@ enum status store_engine_rocks_create(const struct store_rocks_options *options,
 {
     struct engine_rocks *e = mem_alloc_zero(sizeof *e);
     e->base.ops = &rocks_ops;
+    e->base.holds_compactions = options->holds_compactions;
     rocks_options_init(e, options);
     rocks_compact_init(e);
     if (!options->is_temporary) {

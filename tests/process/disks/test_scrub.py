@@ -5,6 +5,7 @@ import ctypes
 import ctypes.util
 import random
 import re
+import shutil
 from pathlib import Path
 
 import helpers  # noqa: F401
@@ -168,6 +169,31 @@ def test_a_node_with_a_damaged_table_rebuilds_itself():
         check_says(node.verb("verify"), "replaced 0")
     check(waiting.is_running() and "store_damaged" not in waiting.said(), waiting.said())
     check_says(findings(node), "store-damaged", "Node 2 has a damaged table")
+
+    # No scrub would find the damage again, as its rows belong to no replica any more.
+    for end in (waiting.stop, waiting.kill):
+        end()
+        waiting.start()
+        cluster.wait_healthy()
+        for _ in range(SYNCS):
+            check_says(node.verb("verify"), "replaced 0")
+        check_says(findings(node), "Node 2 has a damaged table")
+        check("Node 3 has a damaged" not in findings(node), "the damage outlasts the rebuild")
+
+
+def test_a_restart_does_not_call_off_a_rebuild():
+    cluster = damaged(3)
+    first, _, node = cluster.nodes
+    # With this reserve the disk has no room for a second copy, so the rebuild must wait.
+    node.stop()
+    node.options += ["--disk-reserve", str(shutil.disk_usage(node.data).free * 2 // 3)]
+    node.start()
+    cluster.wait_healthy()
+    check_says(first.verb("verify"), "the replica on node 3", "replaced 1")
+    check("store_damaged" not in node.said(), "the rebuild has not waited")
+    node.kill()
+    del node.options[-2:]
+    node.start().wait_said("rebuild data=")
 
 
 def test_a_scrub_leaves_no_old_log():
