@@ -22,7 +22,9 @@ struct gateway_scrub {
     uint64_t look_us; /* when it next looks for a group that is due */
     uint64_t order;   /* of the latest DOUGONG VERIFY */
     uint64_t order_us;
-    uint32_t group; /* of the running or last step */
+    uint32_t group;     /* of the running or last step */
+    uint32_t late_node; /* It has not answered the last question of late_group in time; or 0. */
+    uint32_t late_group;
     bool is_alive;
     bool is_asking_turn;
     uint64_t turn_ends_us;

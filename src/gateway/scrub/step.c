@@ -119,6 +119,24 @@ static void send_to_rest(struct scrub_step *step, enum question_kind kind, struc
     }
 }
 
+/* A member may count as current and still be too slow for a step, as with large entries. */
+static void note_late_member(const struct scrub_step *step)
+{
+    struct gateway_scrub *g = step->g;
+    /* Even a member that lags answers the first question at once, so only digests clear it. */
+    if (step->wants_digests && g->late_group == step->name.group) {
+        g->late_node = 0;
+    }
+    /* One that is behind ends the question early, which is no fault of the others. */
+    uint32_t behind = scrub_awaited_node(g, step->name.group);
+    for (unsigned i = 0; i < step->config.count; i++) {
+        if ((step->answered & 1u << i) == 0) {
+            g->late_node = behind != 0 ? behind : replica_node(step->config.members[i].id);
+            g->late_group = step->name.group;
+        }
+    }
+}
+
 /* Asks each member until it says yes. Returns false if one does not in time. */
 static bool ask_members(struct scrub_step *step, enum question_kind kind, struct bytes about)
 {
@@ -144,6 +162,9 @@ static bool ask_members(struct scrub_step *step, enum question_kind kind, struct
                   scrub_awaited_node(step->g, step->name.group) == 0;
     }
     step->correlation_id = 0;
+    if (shard_of(step) != NULL) {
+        note_late_member(step);
+    }
     return step->answered == all && shard_of(step) != NULL;
 }
 

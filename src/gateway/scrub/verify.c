@@ -9,10 +9,32 @@
 /* A leader says this about each of its groups. */
 struct report {
     uint64_t bytes;
+    uint64_t awaited_entries;
     struct scrub_state state;
     uint32_t awaited_node;
     bool is_known;
 };
+
+static uint32_t node_in_the_way(const struct gateway_scrub *g, uint32_t group)
+{
+    uint32_t node = scrub_awaited_node(g, group);
+    return node == 0 && g->late_group == group ? g->late_node : node;
+}
+
+/* Returns how many entries the node's replica lacks, or 0 if it has none or is to be replaced. */
+static uint64_t entries_lacking(const struct router_group *own, uint32_t node)
+{
+    const struct replica *r = own->replica;
+    struct engine_config config;
+    replica_config(r, &config);
+    for (const struct engine_member *m = config.members; m < config.members + config.count; m++) {
+        if (replica_node(m->id) == node && m->id != replica_id(r) &&
+            m->id != shard_scrub_state(own->shard)->outvoted && replica_match(r, m->id) > 0) {
+            return replica_last_index(r) - MIN(replica_last_index(r), replica_match(r, m->id));
+        }
+    }
+    return 0;
+}
 
 bool scrub_answer_verify(void *state, const struct peer_question *q)
 {
@@ -28,8 +50,10 @@ bool scrub_answer_verify(void *state, const struct peer_question *q)
     group_set_each(group, g->held) {
         const struct shard *s = scrub_led(g, group);
         if (s != NULL) {
+            uint32_t awaited = node_in_the_way(g, group);
             buf_append_u32(q->text, group);
-            buf_append_u32(q->text, scrub_awaited_node(g, group));
+            buf_append_u32(q->text, awaited);
+            buf_append_u64(q->text, entries_lacking(&g->groups[group], awaited));
             buf_append_u64(q->text, shard_bytes(s));
             scrub_state_append(q->text, shard_scrub_state(s));
         }
@@ -51,6 +75,7 @@ static void take_answer(struct gathering *all, struct bytes answer)
     while (d.rest.size > 0) {
         uint32_t group = decode_u32(&d);
         struct report r = {.awaited_node = decode_u32(&d), .is_known = true};
+        r.awaited_entries = decode_u64(&d);
         r.bytes = decode_u64(&d);
         r.state = scrub_state_decode(&d);
         all->order_max = MAX(all->order_max, r.state.order);
@@ -95,13 +120,14 @@ static void write_row(struct routine *routine, uint32_t group, struct report r, 
 {
     struct buf *out = &routine->out;
     bool has_begun = r.state.order >= order;
-    resp_write_map(out, routine->resp, 8);
+    resp_write_map(out, routine->resp, 9);
     resp_field_integer(out, "order", (int64_t)order);
     resp_field_integer(out, "group", group);
     resp_field_text(out, "state", word_of(&r, order));
     resp_field_integer(out, "compared_bytes", has_begun ? (int64_t)r.state.bytes : 0);
     resp_field_integer(out, "bytes", (int64_t)r.bytes);
     resp_field_integer(out, "awaited_node", r.awaited_node);
+    resp_field_integer(out, "awaited_entries", (int64_t)r.awaited_entries);
     resp_field_integer(out, "replaced", has_begun ? r.state.replaced : 0);
     resp_field_integer(out, "replaced_node", replica_node(r.state.outvoted));
 }

@@ -10,6 +10,8 @@
 #define LOOK_MS 200u
 /* The tool gives up if nothing advances for so long. A node restarts within this time. */
 #define STUCK_MS 30000u
+/* A copy gets at least so long to catch up. Writers yield to it after a third of that. */
+#define CATCH_UP_MS 60000u
 #define LINE_BYTES 200u
 
 struct sight {
@@ -30,6 +32,9 @@ struct watch {
     struct sight best;
     uint8_t said_replaced[LIMIT_GROUPS + 1];
     bool said_different[LIMIT_GROUPS + 1];
+    int64_t copied_bytes[LIMIT_GROUPS + 1]; /* the most that a snapshot of the group has reached */
+    int64_t awaited_entries[LIMIT_GROUPS + 1]; /* the fewest that its late replica has lacked */
+    uint64_t began_ms;
     uint64_t moving_ms;
 };
 
@@ -39,6 +44,7 @@ static void say_findings(struct watch *w, struct bytes row, int64_t group)
     int64_t replaced = MIN(show_number(row, "replaced"), UINT8_MAX);
     if (replaced > w->said_replaced[group]) {
         w->said_replaced[group] = (uint8_t)replaced;
+        w->copied_bytes[group] = w->awaited_entries[group] = 0;
         (void)snprintf(line,
                        sizeof line,
                        "group %" PRId64 ": the replica on node %" PRId64
@@ -76,6 +82,17 @@ static void count_group(struct watch *w, struct bytes row, int64_t group)
     }
 }
 
+/* A replica that gets entries, but no faster than they are written, makes no progress. */
+static void note_catching_up(struct watch *w, struct bytes row, int64_t group)
+{
+    int64_t entries = show_number(row, "awaited_entries");
+    int64_t *fewest = &w->awaited_entries[group];
+    if (entries > 0 && (*fewest == 0 || entries < *fewest)) {
+        *fewest = entries;
+        w->moving_ms = ask_now_ms();
+    }
+}
+
 static enum status look(struct order_watch *base)
 {
     struct watch *w = container_of(base, struct watch, base);
@@ -93,11 +110,11 @@ static enum status look(struct order_watch *base)
         (void)snprintf(w->order, sizeof w->order, "%" PRId64, show_number(row, "order"));
         say_findings(w, row, group);
         count_group(w, row, group);
+        note_catching_up(w, row, group);
     }
     return s != STATUS_OK || w->seen.groups > 0 ? s : ask_refuse_reply(a, ask_current(a));
 }
 
-/* Filling a replica may take much longer than the tool's patience. */
 static bool is_filling(struct asker *a, uint32_t group)
 {
     struct map *map = NULL;
@@ -111,6 +128,40 @@ static bool is_filling(struct asker *a, uint32_t group)
     }
     map_destroy(map);
     return is_so;
+}
+
+/* Copies take turns, so that of any group counts. One that only begins again does not. */
+static bool has_copied_more(struct watch *w)
+{
+    struct asker *a = w->base.asker;
+    struct question q = {.words = {"DOUGONG", "MOVES"}, .timeout_ms = ORDER_TIMEOUT_MS};
+    bool is_so = false;
+    if (query_ask_any(a, &q) != STATUS_OK) {
+        return false;
+    }
+    for (struct bytes row, rows = a->rest; resp_reply_take(&rows, &row);) {
+        int64_t group = show_number(row, "group");
+        int64_t bytes = show_number(row, "bytes");
+        if (group >= 0 && group <= LIMIT_GROUPS && bytes > w->copied_bytes[group]) {
+            w->copied_bytes[group] = bytes;
+            is_so = true;
+        }
+    }
+    return is_so;
+}
+
+/*
+ * Filling a replica may take much longer than STUCK_MS, and behind a full link it never ends. The
+ * entries that pile up during a long snapshot take long to dwindle, so patience grows with the
+ * wait.
+ */
+static bool awaits_filling(struct watch *w)
+{
+    if (!is_filling(w->base.asker, (uint32_t)w->seen.late_group)) {
+        return false;
+    }
+    w->moving_ms = has_copied_more(w) ? ask_now_ms() : w->moving_ms;
+    return ask_now_ms() < w->moving_ms + MAX(CATCH_UP_MS, w->moving_ms - w->began_ms);
 }
 
 static enum status conclude(struct watch *w)
@@ -158,18 +209,18 @@ static enum status judge(struct order_watch *base, const struct map *map)
     progress_show("verifying", (uint64_t)seen->compared_bytes, (uint64_t)seen->bytes);
     bool is_late = ask_now_ms() >= w->moving_ms + STUCK_MS;
     if (seen->done != w->best.done || seen->compared_bytes != w->best.compared_bytes ||
-        seen->replaced != w->best.replaced ||
-        (is_late && is_filling(base->asker, (uint32_t)seen->late_group))) {
+        seen->replaced != w->best.replaced) {
         w->best = *seen;
         w->moving_ms = ask_now_ms();
         return STATUS_INCOMPLETE;
     }
-    return is_late ? give_up(w) : STATUS_INCOMPLETE;
+    return is_late && !awaits_filling(w) ? give_up(w) : STATUS_INCOMPLETE;
 }
 
 enum status order_verify(struct asker *a)
 {
-    struct watch w = {.base = {a, LOOK_MS, look, judge}, .moving_ms = ask_now_ms()};
+    struct watch w = {.base = {a, LOOK_MS, look, judge}, .began_ms = ask_now_ms()};
+    w.moving_ms = w.began_ms;
     enum status s = look(&w.base);
     s = s == STATUS_OK ? order_watch(&w.base) : s;
     progress_end();
