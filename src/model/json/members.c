@@ -4,8 +4,10 @@
 #include "base/omap.h"
 
 #define CAPACITY_FIRST 64u
-/* A cell of a large table is seldom in the processor's cache. */
 #define WORK_CELL 40u
+/* In a larger table, a cell, its member and its name are seldom in the processor's cache. */
+#define CACHED_CAPACITY 16384u
+#define WORK_COLD_CELL 300u
 
 void json_members_init(struct json_members *m, struct json_job *job)
 {
@@ -48,7 +50,8 @@ static uint32_t *find_cell(struct json_members *m, const uint8_t *text, struct b
 {
     uint32_t mask = 2 * m->capacity - 1;
     uint32_t at = (uint32_t)hash_of(m->job, name) & mask;
-    while (json_spend_freely(m->job, WORK_CELL) && m->table[at] != 0 &&
+    uint64_t work = m->capacity > CACHED_CAPACITY ? WORK_COLD_CELL : WORK_CELL;
+    while (json_spend_freely(m->job, work) && m->table[at] != 0 &&
            !has_name(m, text, m->table[at] - 1, name)) {
         at = (at + 1) & mask;
     }
@@ -77,15 +80,19 @@ static bool grow(struct json_members *m, const uint8_t *text)
     if (!json_afford(m->job, capacity * (sizeof *m->list + 2 * sizeof *m->table))) {
         return false;
     }
-    m->list = mem_realloc(m->table != NULL ? m->list : NULL, capacity * sizeof *m->list);
-    if (m->table == NULL) {
-        memcpy(m->list, m->few, sizeof m->few);
-    }
+    struct json_member *old = m->list;
+    uint32_t count = m->count;
+    m->list = mem_alloc(capacity * sizeof *m->list);
     mem_free(m->table);
     m->table = mem_alloc_zero(2 * capacity * sizeof *m->table);
     m->capacity = (uint32_t)capacity;
-    for (uint32_t i = 0; i < m->count && json_is_good(m->job); i++) {
-        *find_cell(m, text, json_member_in(text, &m->list[i]).name) = i + 1;
+    /* The members move one by one, because copying a large list at once would hold the loop. */
+    for (m->count = 0; m->count < count && json_is_good(m->job); m->count++) {
+        m->list[m->count] = old[m->count];
+        *find_cell(m, text, json_member_in(text, &old[m->count]).name) = m->count + 1;
+    }
+    if (old != m->few) {
+        mem_free(old);
     }
     return json_is_good(m->job);
 }
