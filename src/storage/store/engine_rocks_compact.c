@@ -1,7 +1,5 @@
 /* This file makes RocksDB free the space of deleted rows, even when the disk is full. */
 #include <stdatomic.h>
-#include <stdio.h>
-#include <stdlib.h>
 
 #include "storage/store/engine_rocks_filter.h"
 #include "storage/store/engine_rocks_internal.h"
@@ -102,16 +100,6 @@ static bool resume_compactions(struct engine_rocks *e)
 
 /* ---- freeing deleted rows -------------------------------------------------------------------- */
 
-static unsigned files_at(struct engine_rocks *e, int level)
-{
-    char name[64];
-    (void)snprintf(name, sizeof name, "rocksdb.num-files-at-level%d", level);
-    char *text = rocksdb_property_value(e->db, name);
-    unsigned files = text != NULL ? (unsigned)strtoul(text, NULL, 10) : 0;
-    rocksdb_free(text);
-    return files;
-}
-
 /* RocksDB takes the end for a part of the range, so it gets a key shortly before that. */
 static void remove_tables_in(struct engine_rocks *e, struct bytes from, struct bytes to)
 {
@@ -169,12 +157,12 @@ bool rocks_compact(struct store_engine *base, struct bytes drops)
         return false;
     }
     int last = rocksdb_options_get_num_levels(e->options) - 1;
-    while (last > 0 && files_at(e, last) == 0) {
+    while (last > 0 && rocks_tables_at(e, last) == 0) {
         last--;
     }
     unsigned above = 0;
     for (int level = 0; level < last; level++) {
-        above += files_at(e, level);
+        above += rocks_tables_at(e, level);
     }
     if (above == 0) {
         return true;

@@ -21,8 +21,10 @@ struct rocks_growth {
     uint64_t flushed_bytes;
     uint64_t table_bytes;
     uint64_t table_bytes_max;
-    bool is_partitioned; /* Filters and indexes of new tables are. */
-    bool is_at_rest;     /* Level 0 is compacted early. */
+    bool is_partitioned;         /* Filters and indexes of new tables are. */
+    uint64_t errors_before_debt; /* RocksDB had so many when level 0 was last small. */
+    bool is_stuck;               /* It has had more since, so writes are not delayed. */
+    bool is_at_rest;             /* Level 0 is compacted early. */
     _Atomic bool is_cold;
 };
 
@@ -85,6 +87,7 @@ static inline bool rocks_is_flushing(struct engine_rocks *e)
     return rocks_property(&e->base, "rocksdb.num-immutable-mem-table") > 0;
 }
 
+unsigned rocks_tables_at(struct engine_rocks *e, int level);
 /* Creates e->options and e->cache. */
 void rocks_options_init(struct engine_rocks *e, const struct store_rocks_options *from);
 /* The option takes effect even if RocksDB fails to note it in its files, which we never read. */

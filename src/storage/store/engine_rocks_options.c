@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdatomic.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/assert.h"
 #include "storage/store/engine_rocks_internal.h"
@@ -262,6 +263,40 @@ static void adapt_cache(struct engine_rocks *e, uint64_t disk_bytes)
     adapt_format(e, wanted, disk_bytes);
 }
 
+unsigned rocks_tables_at(struct engine_rocks *e, int level)
+{
+    char name[64];
+    (void)snprintf(name, sizeof name, "rocksdb.num-files-at-level%d", level);
+    char *text = rocksdb_property_value(e->db, name);
+    unsigned tables = text != NULL ? (unsigned)strtoul(text, NULL, 10) : 0;
+    rocksdb_free(text);
+    return tables;
+}
+
+/*
+ * RocksDB delays writes more and more, so that compactions of level 0 catch up. Those that fail for
+ * lack of space never do, and clients would time out on a disk that does not count as full yet.
+ * Without the delay, the writes soon reach the reserve, and are refused.
+ */
+static void adapt_delays(struct engine_rocks *e)
+{
+    struct rocks_growth *g = &e->growth;
+    int slow = rocksdb_options_get_level0_slowdown_writes_trigger(e->options);
+    int stop = rocksdb_options_get_level0_stop_writes_trigger(e->options);
+    uint64_t errors = rocks_errors(e);
+    if (errors == g->errors_before_debt) {
+        return;
+    }
+    bool is_stuck = rocks_tables_at(e, 0) >= (unsigned)slow / 2;
+    g->errors_before_debt = is_stuck ? g->errors_before_debt : errors;
+    if (is_stuck != g->is_stuck) {
+        char text[24];
+        g->is_stuck = is_stuck;
+        (void)snprintf(text, sizeof text, "%d", is_stuck ? stop : slow);
+        rocks_set_option(e, "level0_slowdown_writes_trigger", text);
+    }
+}
+
 static void adapt_level_0(struct engine_rocks *e)
 {
     int usual = rocksdb_options_get_level0_file_num_compaction_trigger(e->options);
@@ -293,6 +328,7 @@ void rocks_adapt(struct engine_rocks *e)
         rocks_set_option(e, "target_file_size_base", text);
     }
     adapt_level_0(e);
+    adapt_delays(e);
     adapt_cache(e, bytes);
     atomic_store(&e->is_steered, false);
 }

@@ -3,8 +3,6 @@
  * memtable or a table, RocksDB asks the prefix extractor whether its key has a prefix, and does not
  * hold its mutex meanwhile. Ours says that no key has one, so filters and seeks stay as they are.
  */
-#include <stdlib.h>
-
 #include "base/assert.h"
 #include "base/yield.h"
 #include "storage/store/engine_rocks_internal.h"
@@ -20,9 +18,7 @@ static unsigned share_for_debt(void *engine)
     if (rocks_property(&e->base, "rocksdb.num-immutable-mem-table") >= FULL_MEMTABLES_URGENT) {
         return YIELD_SHARE_FULL;
     }
-    char *text = rocksdb_property_value(e->db, "rocksdb.num-files-at-level0");
-    uint64_t tables = text != NULL ? strtoull(text, NULL, 10) : 0;
-    rocksdb_free(text);
+    uint64_t tables = rocks_tables_at(e, 0);
     uint64_t pending = rocks_property(&e->base, "rocksdb.estimate-pending-compaction-bytes");
     int trigger = rocksdb_options_get_level0_file_num_compaction_trigger(e->options);
     int slow = rocksdb_options_get_level0_slowdown_writes_trigger(e->options);
