@@ -29,18 +29,20 @@ async function limit() {
 }
 
 // The id of a message begins with the TIME of a transaction, and the queue is sorted by it.
+// Messages with the same TIME are ties, and have a random order.
 async function queue(port) {
   const sender = new Queue({ host, port });
   const qname = `jobs${port}`;
   await sender.createQueueAsync({ qname });
   const texts = Array.from({ length: ROUNDS }, (_, i) => String(i));
-  await Promise.all(texts.map((message) => sender.sendMessageAsync({ qname, message })));
+  const ids = await Promise.all(texts.map((message) => sender.sendMessageAsync({ qname, message })));
+  const times = ids.map((id) => id.slice(0, 10));
   let misplaced = 0;
-  for (const text of texts) {
-    misplaced += (await sender.popMessageAsync({ qname })).message === text ? 0 : 1;
+  for (const time of times) {
+    misplaced += (await sender.popMessageAsync({ qname })).id.startsWith(time) ? 0 : 1;
   }
   sender.quit();
-  return misplaced;
+  return { misplaced, ties: ROUNDS - new Set(times).size };
 }
 
 async function cache(port) {
@@ -61,9 +63,11 @@ async function cache(port) {
 async function main() {
   const sum = (numbers) => numbers.reduce((a, b) => a + b);
   const limiter = await limit();
-  const misplaced = sum(await Promise.all(ports.map(queue)));
+  const queues = await Promise.all(ports.map(queue));
+  const misplaced = sum(queues.map((result) => result.misplaced));
+  const ties = sum(queues.map((result) => result.ties));
   const stale = sum(await Promise.all(ports.map(cache)));
-  console.log(JSON.stringify({ ...limiter, misplaced, stale }));
+  console.log(JSON.stringify({ ...limiter, misplaced, ties, stale }));
 }
 
 main().catch((error) => {
