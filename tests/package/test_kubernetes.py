@@ -249,7 +249,8 @@ def test_updates_and_drains_wait_for_a_pod_that_catches_up() -> None:
         dataset = Dataset(others[0], 1000, 20_000, "large")
         with site.keeping_majorities():
             site.has_slow_links = True
-            site.type("kubectl delete pvc/data-dougong-0 pod/dougong-0")
+            site.type("kubectl delete pvc/data-dougong-0 --wait=false")
+            site.type("kubectl delete pod/dougong-0")
             site.type("kubectl rollout restart statefulset/dougong")
             site.wait(lambda: site.node(0).passes("readinessProbe"), "the new node serves")
             site.check_drain_waits("machine-2")
@@ -365,7 +366,9 @@ def test_tls() -> None:
         check(pod.is_healthy(), "the image's own health check fails")
         site.type("kubectl drain machine-2\nkubectl rollout restart statefulset/dougong")
         site.wait(lambda: "a majority needs" in site.pod("dougong-con").log(), "the update waits")
-        site.type("kubectl delete pvc/data-dougong-2 pod/dougong-2\nkubectl uncordon machine-2")
+        # kubectl 1.34 may wait for ever for an object that has already been made anew.
+        site.type("kubectl delete pvc/data-dougong-2 pod/dougong-2 --wait=false")
+        site.type("kubectl uncordon machine-2")
         site.settle(3, options)
 
 
