@@ -75,25 +75,14 @@ static struct members_wish new_voters(const struct engine_config *joint)
     return set;
 }
 
-static bool is_unready(const struct members_wish *wish, uint64_t id)
+/* An heir is the better the more entries it has, but any that is ready beats those that are not. */
+static uint64_t worth_of(const struct replica *r, const struct members_wish *wish, uint64_t id)
 {
+    bool is_unready = false;
     for (unsigned i = 0; i < wish->count; i++) {
-        if (wish->ids[i] == id) {
-            return wish->is_unready[i];
-        }
+        is_unready = is_unready || (wish->ids[i] == id && wish->is_unready[i]);
     }
-    return false;
-}
-
-static bool is_better_heir(const struct replica *r,
-                           const struct members_wish *wish,
-                           uint64_t id,
-                           uint64_t other)
-{
-    if (is_unready(wish, id) != is_unready(wish, other)) {
-        return is_unready(wish, other);
-    }
-    return replica_match(r, id) > replica_match(r, other);
+    return replica_match(r, id) + (is_unready ? 0 : replica_last_index(r));
 }
 
 static void hand_over(struct replica *r,
@@ -107,7 +96,7 @@ static void hand_over(struct replica *r,
     for (unsigned i = 0; i < heirs.voters; i++) {
         uint64_t id = heirs.ids[i];
         if (replica_condition(r, id) == MEMBER_CURRENT &&
-            (heir == 0 || is_better_heir(r, wish, id, heir))) {
+            (heir == 0 || worth_of(r, wish, id) > worth_of(r, wish, heir))) {
             heir = id;
         }
     }
