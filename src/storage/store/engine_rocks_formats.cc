@@ -4,6 +4,10 @@
 #include <rocksdb/db.h>
 #include <rocksdb/table.h>
 #include <rocksdb/version.h>
+/* In later versions of RocksDB, cache.h only declares the class. */
+#if __has_include(<rocksdb/advanced_cache.h>)
+#include <rocksdb/advanced_cache.h>
+#endif
 
 extern "C" {
 #include "storage/store/engine_rocks_formats.h"
