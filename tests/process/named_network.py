@@ -40,13 +40,25 @@ def shell(script: str) -> None:
     subprocess.run(["sh", "-ec", script], check=True, stdin=subprocess.DEVNULL)
 
 
+def unshare() -> list[str]:
+    os.environ["PATH"] += ":/usr/sbin:/sbin"
+    words = ["unshare", "--net", "--pid", "--mount-proc", "--kill-child"]
+    return words + (["--map-root-user"] if os.geteuid() != 0 else [])
+
+
+def refusal() -> str:
+    """Returns why this machine does not allow the namespaces, as a container may not, or ""."""
+    trial = subprocess.run([*unshare(), "ip", "link", "set", "lo", "up"], capture_output=True)
+    if trial.returncode == 0:
+        return ""
+    return f"this machine does not allow the namespaces: {trial.stderr.decode().strip()}"
+
+
 def enter() -> None:
     """Runs the script anew in namespaces of its own."""
     if os.getpid() != 1 or "NAMED_NETWORK" not in os.environ:
-        words = ["unshare", "--net", "--pid", "--mount-proc", "--kill-child"]
-        words += ["--map-root-user"] if os.geteuid() != 0 else []
-        os.environ.update(NAMED_NETWORK="yes", PATH=os.environ["PATH"] + ":/usr/sbin:/sbin")
-        os.execvp("unshare", [*words, sys.executable, *sys.argv])
+        os.environ["NAMED_NETWORK"] = "yes"
+        os.execvp("unshare", [*unshare(), sys.executable, *sys.argv])
     shell(SETUP)
     names.start()
 

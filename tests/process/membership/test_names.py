@@ -2,12 +2,13 @@
 """Members with host names, and addresses that differ from the bound ones."""
 
 import os
+from functools import partial, update_wrapper
 
 import helpers  # noqa: F401
 import released
 from certificates import must, tool
 from lib import BINARY, Skipped, check, check_eq, long, run, temp_dir, wait_until
-from named_network import SECONDS, Machine, enter, names, shell
+from named_network import SECONDS, Machine, enter, names, refusal, shell
 
 WILDCARDS = ["--listen", "0.0.0.0:7379", "--listen-peers", "0.0.0.0:17379"]
 
@@ -167,6 +168,14 @@ def test_a_rolling_upgrade_moves_from_numbers_to_names() -> None:
     move_to_names(released.binary_of(released.VERSION_0_1))
 
 
+def skip(reason: str) -> None:
+    raise Skipped(reason)
+
+
 if __name__ == "__main__":
-    enter()
-    run([test for name, test in list(globals().items()) if name.startswith("test_")], 1500)
+    tests = [test for name, test in list(globals().items()) if name.startswith("test_")]
+    if reason := refusal():
+        tests = [update_wrapper(partial(skip, reason), test) for test in tests]
+    else:
+        enter()
+    run(tests, 1500)
