@@ -35,6 +35,8 @@
 /* A write loads the start of a row into the CPU cache this long before it copies it. */
 #define ROWS_AHEAD 8u
 #define VALUE_LINES_AHEAD 3u
+/* A write that RocksDB has stopped is tried again after this time. */
+#define STOPPED_US 1000u
 
 enum failure_state {
     FAILURE_NONE,
@@ -532,6 +534,45 @@ static void flush_if_large(struct engine_rocks *e, const struct store_batch *bat
     }
 }
 
+/* A NULL batch is an empty one. */
+static char *write_at_once(struct engine_rocks *e, rocksdb_writebatch_t *batch)
+{
+    char *failure = NULL;
+    rocksdb_writebatch_t *written = batch != NULL ? batch : rocksdb_writebatch_create();
+    rocksdb_write(e->db, e->write_at_once, written, &failure);
+    if (batch == NULL) {
+        rocksdb_writebatch_destroy(written);
+    }
+    return failure;
+}
+
+static bool is_stall(const char *failure)
+{
+    return failure != NULL && strstr(failure, "Write stall") != NULL;
+}
+
+/*
+ * A write must not wait inside RocksDB for a flush. If that finds no space, the write of 9.10 waits
+ * for the recovery, and the recovery for the write. It may only serve a delay there. Each attempt
+ * lengthens that by its size, so an empty batch then finds out whether writes are stopped.
+ */
+static char *write_batch(struct engine_rocks *e, rocksdb_writebatch_t *batch)
+{
+    for (;; yield_sleep(STOPPED_US)) {
+        bool is_delayed = rocks_property(&e->base, "rocksdb.actual-delayed-write-rate") != 0;
+        char *failure = write_at_once(e, is_delayed ? NULL : batch);
+        if (failure != NULL ? !is_stall(failure) : !is_delayed) {
+            return failure;
+        }
+        rocksdb_free(failure);
+        if (is_delayed && rocks_property(&e->base, "rocksdb.is-write-stopped") == 0) {
+            failure = NULL;
+            rocksdb_write(e->db, e->write, batch, &failure);
+            return failure;
+        }
+    }
+}
+
 static enum status rocks_write(struct store_engine *base, const struct store_batch *batch)
 {
     struct engine_rocks *e = rocks_of(base);
@@ -546,8 +587,7 @@ static enum status rocks_write(struct store_engine *base, const struct store_bat
     if (batch->derived != NULL) {
         add_rows(b, batch->derived);
     }
-    char *failure = NULL;
-    rocksdb_write(e->db, e->write, b, &failure);
+    char *failure = write_batch(e, b);
     rocksdb_writebatch_destroy(b);
     if (failure == NULL) {
         flush_if_large(e, batch);
@@ -562,11 +602,10 @@ static enum status rocks_write(struct store_engine *base, const struct store_bat
  */
 static char *failure_of_earlier_flush(struct engine_rocks *e)
 {
-    char *failure = NULL;
-    if (rocks_errors(e) > 0 && rocks_is_flushing(e)) {
-        rocksdb_writebatch_t *empty = rocksdb_writebatch_create();
-        rocksdb_write(e->db, e->write, empty, &failure);
-        rocksdb_writebatch_destroy(empty);
+    char *failure = rocks_errors(e) > 0 && rocks_is_flushing(e) ? write_at_once(e, NULL) : NULL;
+    if (is_stall(failure)) {
+        rocksdb_free(failure);
+        return NULL;
     }
     return failure;
 }
@@ -644,6 +683,7 @@ static void rocks_destroy(struct store_engine *base)
     rocksdb_readoptions_destroy(e->read_all);
     rocksdb_readoptions_destroy(e->read_once);
     rocksdb_writeoptions_destroy(e->write);
+    rocksdb_writeoptions_destroy(e->write_at_once);
     rocksdb_flushoptions_destroy(e->flush);
     rocks_files_deinit(e->options);
     rocksdb_options_destroy(e->options);
@@ -690,6 +730,9 @@ enum status store_engine_rocks_create(const struct store_rocks_options *options,
     rocksdb_readoptions_set_fill_cache(e->read_once, 0);
     e->write = rocksdb_writeoptions_create();
     rocksdb_writeoptions_disable_WAL(e->write, 1);
+    e->write_at_once = rocksdb_writeoptions_create();
+    rocksdb_writeoptions_disable_WAL(e->write_at_once, 1);
+    rocksdb_writeoptions_set_no_slowdown(e->write_at_once, 1);
     e->flush = rocksdb_flushoptions_create();
     rocksdb_flushoptions_set_wait(e->flush, 1);
     rocks_flush_init(e->flush);

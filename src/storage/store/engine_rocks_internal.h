@@ -47,6 +47,7 @@ struct engine_rocks {
     rocksdb_readoptions_t *read_all;    /* for workers */
     rocksdb_readoptions_t *read_once;   /* for workers, past the block cache */
     rocksdb_writeoptions_t *write;
+    rocksdb_writeoptions_t *write_at_once; /* fails where RocksDB would delay or stop it */
     rocksdb_flushoptions_t *flush;
     struct rocks_tries in_memory;
     struct rocks_tries in_page_cache;
