@@ -258,8 +258,11 @@ void run_form(struct run *r)
         watch_print(&r->watch, r->report);
         world_fail(&r->world, "the cluster was not formed in time");
     }
-    if (r->plan.hosts[0] != 0) {
-        /* Only the map tells the nodes who shares a host. */
+    /*
+     * Only the map tells the nodes who shares a host. Far apart, a founding outlasts the timeout of
+     * the commands that it holds, and a gentle run permits no error.
+     */
+    if (r->plan.hosts[0] != 0 || (r->plan.workload.is_gentle && r->world.round_trip_us > 0)) {
         (void)run_until_true(r, is_spread, FORM_PATIENCE_US);
     }
     if (r->plan.kind == PLAN_CALM) {

@@ -34,6 +34,12 @@ static bool needs_one_region(const struct plan *plan)
     case PLAN_BACKLOG:
     case PLAN_SPREAD:
         return true;
+    case PLAN_GENTLE:
+        /*
+         * A command on streams of two groups keeps one locked while the other's group changes its
+         * leader. Far apart, those in line behind it time out, and this plan permits no error.
+         */
+        return plan_has(plan, WITH(STREAMS));
     default:
         return false;
     }
