@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
 """CLIENT ORDER and its defaults. The simulator's row `pipelines` has the faults."""
 
+import select
 from typing import Any
 
 import helpers  # noqa: F401
+from clocks import paused
 from cluster import Cluster, as_dict
 from lib import Client, ReplyError, Server, check, check_eq, run
 from load import info
@@ -39,7 +41,7 @@ def behind_writes(client: Client, value: int, *commands: tuple[Any, ...]) -> Any
 
 
 def test_only_commands_on_one_slot_pass_each_other() -> None:
-    node = Cluster(groups=4).start().nodes[0]
+    node, *others = Cluster(groups=4).start().nodes
     with node.client() as client:
         client.call("CLIENT", "ORDER", "KEY")
         before = info(node)["transactions_combined"]
@@ -52,11 +54,13 @@ def test_only_commands_on_one_slot_pass_each_other() -> None:
         check_eq(behind_writes(client, 8, ("FLUSHDB",), ("DBSIZE",)), 0, "keys after a flush")
         with node.client() as listener:
             listener.call("SUBSCRIBE", "done")
-            commands = [(verb, key) for verb in ["GET", "INCR"] * 10 for key in KEYS]
-            client.send(b"".join(client.encode(*c) for c in [*commands, ("PUBLISH", "done", "")]))
+            commands = [*(("INCR", key) for key in KEYS), ("PUBLISH", "done", "")]
+            with paused(*others):  # No write can commit, however fast the machine is.
+                client.send(b"".join(client.encode(*c) for c in commands))
+                check_eq(select.select([listener.socket], [], [], 0.2)[0], [], "an early message")
             listener.read()
             listener.call("UNSUBSCRIBE")
-            check_eq(listener.call("MGET", *KEYS), [b"10"] * len(KEYS), "after the message")
+            check_eq(listener.call("MGET", *KEYS), [b"1"] * len(KEYS), "after the message")
 
 
 if __name__ == "__main__":
