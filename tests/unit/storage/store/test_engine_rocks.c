@@ -96,7 +96,9 @@ TEST(the_loop_reads_no_file)
     place_init(&place, ENGINE_ROCKS);
     struct store_engine *engine = place_open(&place);
     struct engine_rocks *e = rocks_of(engine);
+    e->growth.cache_bytes = e->growth.spare_bytes = KIB;
     fill(engine, 0, 2000, 4000);
+    CHECK(e->growth.is_partitioned);
     rocksdb_compact_range(e->db, NULL, 0, NULL, 0);
     engine->ops->destroy(engine);
     e = rocks_of(engine = place_open(&place));
