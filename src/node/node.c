@@ -591,6 +591,7 @@ void node_destroy(struct node *node)
     message_entries_deinit(&node->entries);
     indexes_destroy(node->indexes);
     loans_deinit(&node->loans);
+    store_range_deinit(&node->scrub.own_rows);
     if (node->is_store_open) {
         store_deinit(&node->store);
     }

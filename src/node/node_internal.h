@@ -110,6 +110,7 @@ struct damage_marker {
 
 struct node_scrub {
     struct damage_marker marker;
+    struct store_range own_rows; /* Its `done` is NULL unless they are being read. */
     uint64_t look_us;
     uint64_t finished_ms;   /* of the last scrub of the node's first group */
     uint64_t damaged_id;    /* of the replica in which damage was found, or 0 */

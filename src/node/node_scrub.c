@@ -14,8 +14,33 @@
  */
 #define REBUILD_WAIT_US (UINT64_C(3600) * SECOND_US)
 
-/* Nobody reads the log before the next start, so it is written anew once in each scrub. */
-static void renew_log(struct node *node)
+static void on_own_rows(struct store_range *range)
+{
+    struct node *node = container_of(range, struct node, scrub.own_rows);
+    if (!range->is_end && node->cluster.state == NODE_STATE_RUNNING) {
+        store_range_start(&node->store, range);
+    } else {
+        store_range_deinit(range);
+        store_range_init(range);
+    }
+}
+
+/* The loans and the heads of indexes belong to no group. Damage there halts the node. */
+static void read_own_rows(struct node *node)
+{
+    struct store_range *range = &node->scrub.own_rows;
+    if (range->done == NULL) {
+        store_range_init(range);
+        range->bytes_max = MIB;
+        range->done = on_own_rows;
+        row_key_append_generation(&range->from, LOANS_GROUP, 0);
+        row_key_append_generation(&range->to, LOANS_GROUP, 1);
+        store_range_start(&node->store, range);
+    }
+}
+
+/* Only a start reads the log and the node's own rows, so each scrub sees to them once. */
+static void scrub_own_files(struct node *node)
 {
     struct node_scrub *own = &node->scrub;
     group_set_each(g, &node->held) {
@@ -23,6 +48,7 @@ static void renew_log(struct node *node)
         if (own->has_looked && finished_ms != own->finished_ms) {
             reached("scrub: the log is written anew");
             log_garbage_outdate(&node->disk.garbage);
+            read_own_rows(node);
         }
         own->finished_ms = finished_ms;
         own->has_looked = true;
@@ -155,7 +181,7 @@ void node_scrub_flush(struct node *node)
         return;
     }
     node->scrub.look_us = now_us + LOOK_US;
-    renew_log(node);
+    scrub_own_files(node);
     if (node->scrub.is_damaged && !node->scrub.wants_rebuild && is_outvoted(node) &&
         may_rebuild(node) && scrub_has_rebuild_turn(&node->services.scrub) &&
         node_want_stop(node)) {

@@ -55,18 +55,19 @@ static void add_expected(struct checking *c, struct store_cursor *cursor, uint64
     buf_deinit(&key);
 }
 
-/* Returns false if rows are left. */
+/* Returns false if rows are left. The state is read only to meet damage before a start does. */
 static bool subtract_stored(struct checking *c, struct store_cursor *cursor)
 {
     struct index_job *job = c->job;
     struct omap_item row;
     (void)index_row_begin(&cursor->from, job->number, INDEX_ROW_EXTRACT, (struct bytes){0});
-    (void)index_row_begin(&cursor->to, job->number, INDEX_ROW_STATE, (struct bytes){0});
+    (void)index_row_begin(&cursor->to, job->number, INDEX_ROW_STATE, bytes_of("", 1));
     if (job->check.next.size > 0) {
         buf_move(&cursor->from, &job->check.next);
     }
     store_cursor_seek(cursor);
-    while (index_cursor_next(&job->reader, cursor, &row)) {
+    while (index_cursor_next(&job->reader, cursor, &row) &&
+           row.key.data[INDEX_ROW_PREFIX_BYTES - 1] != INDEX_ROW_STATE) {
         if (c->bytes >= job->ix->options.step_bytes) {
             buf_append_bytes(&job->check.next, row.key);
             return false;
