@@ -40,7 +40,7 @@ void router_pipeline_changed(struct router *r, struct router_pipeline *pipeline)
         pipeline->is_lingering = false;
         list_remove(&pipeline->dirty_link);
     }
-    bool may_start = !list_is_empty(&pipeline->queue) &&
+    bool may_start = !list_is_empty(&pipeline->queue) && pipeline->holds == 0 &&
                      (!pipeline->is_paused || !obeys_pause(first_of(pipeline)));
     if (pipeline->admitted_bytes > 0 && pipeline->outstanding == 0 &&
         !(may_start && pipeline->keeps_admission)) {
@@ -62,6 +62,13 @@ void router_pipeline_pause(struct router *r, struct router_pipeline *pipeline, b
     if (!list_is_empty(&r->dirty)) {
         router_wake(r); /* this turn's router_flush may already be over */
     }
+}
+
+void router_pipeline_hold(struct router *r, struct router_pipeline *pipeline, bool is_held)
+{
+    ensure(is_held || pipeline->holds > 0);
+    pipeline->holds = is_held ? pipeline->holds + 1 : pipeline->holds - 1;
+    router_pipeline_pause(r, pipeline, pipeline->is_paused);
 }
 
 /* ---- sequences ------------------------------------------------------------------------------- */

@@ -93,6 +93,7 @@ struct router_pipeline {
     uint32_t reads_max;   /* most reads in the next run */
     uint32_t groups_seen; /* The queue was last routed when there were so many groups. */
     uint64_t loose_last;  /* the last router_request.loose_number */
+    uint32_t holds;       /* No round starts while it has any. */
     bool is_paused;       /* no run of reads starts */
     bool has_long_write;  /* in this round; the reply to a read of its value could not be kept */
     bool is_dropped;      /* nothing starts any more; other rooms may read this field */
@@ -271,6 +272,8 @@ bool router_is_heard(const struct router *r, uint32_t group);
  * reads and no reading barrier starts. Writes, renewals and reads already sent continue.
  */
 void router_pipeline_pause(struct router *r, struct router_pipeline *pipeline, bool is_paused);
+/* Adds or removes a hold. One that a done() adds comes before the pipeline's next round. */
+void router_pipeline_hold(struct router *r, struct router_pipeline *pipeline, bool is_held);
 /* Returns true during a span or a round by key, whose groups answer one after the other. */
 bool router_awaits_groups(const struct router_pipeline *pipeline);
 

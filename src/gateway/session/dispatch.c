@@ -441,9 +441,6 @@ static bool needs_place(const struct session *session, const struct command *com
     if (command->section == SECTION_SEARCH || command->policy == COMMAND_BY_INDEX) {
         return true; /* It must see the earlier writes, and that an earlier flush took its index. */
     }
-    if ((command->flags & COMMAND_SCRIPT) != 0 && session->has_sent_flush) {
-        return true; /* It may search too. */
-    }
     if (is_queued(session, command) || session_may_pend(session, command)) {
         return false;
     }
@@ -538,11 +535,6 @@ static enum admission admit(struct session_request *r,
     }
     if (listens && session_awaits_target(session, c)) {
         return ADMISSION_WAITS;
-    }
-    if ((c->command->flags & COMMAND_SCRIPT) != 0) {
-        session->has_sent_flush &= session->client.is_multi; /* The flush may still be queued. */
-    } else if (c->command->policy == COMMAND_ALL_GROUPS) {
-        session->has_sent_flush |= (c->command->flags & COMMAND_WRITE) != 0;
     }
     session_audit(r, c);
     return ADMISSION_GRANTED;

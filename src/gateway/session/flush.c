@@ -1,7 +1,7 @@
 /*
  * A flush of database 0 removes the indexes, as it does in Redis. They go after the keys, so that a
- * refused flush has changed nothing. The request stays unanswered meanwhile, which also holds back
- * the FT commands behind it (INDEX-8).
+ * refused flush has changed nothing. The request stays unanswered meanwhile, which holds back the
+ * FT commands behind it. Its pipeline is held too, because any script there may search (INDEX-8).
  */
 #include "base/level.h"
 #include "base/mem.h"
@@ -14,13 +14,28 @@ struct session_flush {
     struct session_request *owner;
 };
 
+static void hold_pipeline(struct session *session, bool is_held)
+{
+    router_pipeline_hold(session->server->router, &session->pipeline, is_held);
+}
+
+void session_flush_expect(struct session_request *r)
+{
+    const struct session *session = r->session;
+    /* A tool that loads data decides about the indexes itself. */
+    if (!r->has_flushed && session->pipeline.pass == 0 && session->server->level >= LEVEL_SEARCH) {
+        r->has_flushed = true;
+        hold_pipeline(r->session, true);
+    }
+}
+
 void session_flush_note(struct session_request *r,
                         const struct command *command,
                         uint8_t database,
                         struct bytes reply)
 {
     if (command_flushes_indexes(command, database) && bytes_has_prefix(reply, bytes_of_text("+"))) {
-        r->has_flushed = true;
+        session_flush_expect(r);
     }
 }
 
@@ -43,6 +58,7 @@ static void conclude(struct session_request *r)
     }
     session_flush_destroy(r->flush);
     r->flush = NULL;
+    hold_pipeline(r->session, false);
 }
 
 static void on_removed(struct routine_request *request)
@@ -58,10 +74,6 @@ bool session_flush_delays(struct session_request *r)
 {
     const struct server *s = r->session->server;
     r->has_flushed = false;
-    /* A tool that loads data decides about the indexes itself. */
-    if (r->session->pipeline.pass != 0 || s->level < LEVEL_SEARCH) {
-        return false;
-    }
     r->flush = mem_alloc_zero(sizeof *r->flush);
     r->flush->owner = r;
     r->flush->request.done = on_removed;

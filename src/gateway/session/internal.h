@@ -262,7 +262,9 @@ void session_pubsub_finish(struct session_request *r);
 void session_doubt_reply(struct session_request *r, const char *text);
 
 /* flush.c */
-/* Notes in the request if this reply says that the command has flushed database 0. */
+/* Notes that the request has flushed database 0, and holds its pipeline until the indexes go. */
+void session_flush_expect(struct session_request *r);
+/* Does so if this reply says that the command has flushed database 0. */
 void session_flush_note(struct session_request *r,
                         const struct command *command,
                         uint8_t database,

@@ -158,9 +158,8 @@ struct session {
     bool is_released;      /* session_release was called; implies is_closing */
     bool monitors_cluster; /* The other nodes send their lines for it. */
     bool takes_deltas;     /* It has sent DOUGONG BACKUP FOLLOW. */
-    bool is_parked;      /* a stop has ended its blocking pop; it stays open for the grace period */
-    bool has_sent_flush; /* Its scripts wait, until one finds all earlier commands answered. */
-    bool is_dismissed;   /* its user is gone, so it ends after the command that is being prepared */
+    bool is_parked;    /* a stop has ended its blocking pop; it stays open for the grace period */
+    bool is_dismissed; /* its user is gone, so it ends after the command that is being prepared */
 };
 
 /* A session calls its front through these. None of them may offer a command. */

@@ -51,7 +51,7 @@ struct bytes session_trace_unwrap(struct session_request *r,
             session->server->stats->commands_processed += record.calls;
             audit_flush(session, &record);
         } else if (record.type == TRACE_FLUSH) {
-            r->has_flushed = true;
+            session_flush_expect(r);
         } else if (record.type == TRACE_LINE) {
             session_monitor_feed_line(session->server, record.text);
         } else if (record.type == TRACE_READ && awaits_reads) {

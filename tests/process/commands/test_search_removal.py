@@ -154,11 +154,12 @@ def test_a_flush_spares_an_index_that_is_created_after_it():
 
 
 def test_a_script_behind_a_flush_finds_no_index():
-    with shared_cluster().nodes[0].client() as client:
-        for commands in ["FLUSHALL"], ["MULTI", "FLUSHDB", "EXEC"]:
-            send(client, [f"FT.CREATE many{i} SCHEMA g TAG" for i in range(16)])
-            calls = [*map(words, commands), ("EVAL", "return redis.call('FT._LIST')", 0)]
-            check_eq(client.pipeline(calls)[-1], [], f"the indexes behind {commands}")
+    for groups in 1, 16:
+        with shared_cluster(groups).nodes[0].client() as client:
+            for commands in FLUSHES:
+                send(client, [f"FT.CREATE many{i} SCHEMA g TAG" for i in range(16)])
+                calls = [*map(words, commands), script("return call('FT._LIST')")]
+                check_eq(client.pipeline(calls)[-1], [], f"the indexes behind {commands}")
 
 
 def test_flushes_of_an_empty_database_0_let_a_long_script_end():
