@@ -175,7 +175,8 @@ bool search_remove(struct routine *routine, struct bytes name, struct blob *defi
 
 /*
  * An *era* is the time between two flushes of database 0. Those of two clusters differ, so that a
- * flush also takes an index that has come from a backup.
+ * flush also takes an index that has come from a backup. A recovery may lose flushes, so it begins
+ * a new era too. The node has its map before any recovered group answers (RECOVER-3).
  */
 static bool read_era(struct routine *routine, uint64_t *out_era)
 {
@@ -185,8 +186,9 @@ static bool read_era(struct routine *routine, uint64_t *out_era)
     if (!routine_ask_past_splits(routine, &request)) {
         return false;
     }
-    *out_era =
-        get_u64_le(search_of(routine)->cluster_id.data) + (uint64_t)routine->call.value.integer;
+    const struct gateway_search *g = search_of(routine);
+    *out_era = get_u64_le(g->cluster_id.data) + ((uint64_t)(*g->map)->recovered << 32) +
+               (uint64_t)routine->call.value.integer;
     return true;
 }
 

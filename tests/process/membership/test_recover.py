@@ -113,6 +113,26 @@ def test_a_lagging_survivor_lacks_what_was_announced():
     check(token(survivor, "bob") > before, "the token rises")
 
 
+@long(*SOURCES, "src/gateway/search/catalog.c")
+def test_a_flush_takes_an_index_whose_flush_was_lost():
+    """The metadata group keeps its majority, and the group of the first slot forgets one flush."""
+    cluster = Members(5, groups=16).start()
+    cluster.wait_planned()
+    voters = cluster.nodes[0].table("GROUPS")[1]["voting"]
+    survivor, *lost = (cluster.nodes[number - 1] for number in voters)
+    survivor.kill()
+    cluster.wait_ready(cluster.living())
+    check_eq(lost[0].call("FLUSHALL"), "OK", "the flush that gets lost")
+    check_eq(lost[0].call("FT.CREATE", "i", "SCHEMA", "g", "TAG"), "OK", "FT.CREATE")
+    for node in lost:
+        node.kill()
+    restart(survivor)
+    check_says(survivor.verb("recover", *(node.number for node in lost), *ACCEPT), "recovered")
+    check_eq(survivor.call("FT._LIST"), [b"i"], "the indexes after the recovery")
+    check_eq(survivor.call("FLUSHALL"), "OK", "the next flush")
+    check_eq(survivor.call("FT._LIST"), [], "the indexes after that")
+
+
 @long(*SOURCES)
 def test_other_groups_serve_meanwhile():
     cluster = Members(5, groups=16).start()
