@@ -124,7 +124,7 @@ def unknown(g):
     return g.pick(
         [
             [b"NOSUCH"], [b"NOSUCH", g.value(), g.key()], [b"nosuch", b"a" * 200, b"b"], [b""],
-            [b"GETT", b"k"], [b"\x00\xff"], [b"no\r\nsuch", b"line\r\nbreak"], [b"GET\x00", b"k"],
+            [b"GETT", b"k"], [b"\x00\xff"], [b"no\r\nsuch", b"line\r\nbreak"], [b"GETT\0", b"k"],
             [b"NOSUCH", *[b"arg" * 5] * 20], [b"x" * 200, b"y"], [b"SET ", b"k", b"v"],
         ]  # fmt: skip
     )
