@@ -51,7 +51,6 @@ struct workload_client {
     struct workload *workload;
     unsigned index;
     enum client_role role;
-    bool has_old_pipeline; /* It was sent while disks could be full, and still lacks replies. */
     struct prng prng;
     struct sim_conn *conn;
     unsigned node; /* the node of the current or last connection */
@@ -61,6 +60,7 @@ struct workload_client {
     struct pending pending[CLIENT_PENDING_MAX];
     size_t pending_count;      /* also counts the commands in `pipeline` */
     struct pipeline *pipeline; /* NULL unless the client is a pipeliner */
+    uint64_t pipelined_us;     /* since when the pipeline has been lacking replies */
     int64_t flag_seen;         /* the flag that the order reader got; -1 if refused */
     uint64_t life;             /* counts lost connections, to invalidate older timers */
     uint64_t batch;            /* counts sends, to invalidate older timeouts */
@@ -78,6 +78,11 @@ void client_ask(struct workload_client *c, struct buf *out);
 void client_take_replies(struct workload_client *c);
 /* Classifies an error reply to a command that has no errors of its own. */
 enum fate client_fate_of_error(struct workload *w, struct bytes text, bool may_write);
+/* Does so for a command of a batch, of which the client knows only when it began to be sent. */
+enum fate client_fate_in_batch(struct workload *w,
+                               struct bytes text,
+                               bool may_write,
+                               uint64_t sent_us);
 /* Returns whether the error says that the data is above maxmemory. */
 bool client_is_out_of_memory(struct bytes text);
 bool client_is_abort_for_users(const struct workload *w, struct bytes text);

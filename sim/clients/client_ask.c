@@ -272,6 +272,7 @@ static void ask_pipeline(struct workload_client *c, struct buf *out)
     size_t count = (size_t)prng_between(&c->prng, 1, PIPELINE_PENDING_MAX);
     size_t depth = pipeline_depth(w);
     count = MIN(count, depth - MIN(depth, c->pipeline->pending_count));
+    c->pipelined_us = c->pipeline->pending_count == 0 ? w->world->now_us : c->pipelined_us;
     pipeline_ask(c->pipeline, &c->prng, count, &w->value_next, out);
     world_trace(w->world,
                 "client %u pipelines, %zu are under way",

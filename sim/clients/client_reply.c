@@ -88,6 +88,17 @@ enum fate client_fate_of_error(struct workload *w, struct bytes text, bool may_w
     return is_refused ? FATE_REFUSED : FATE_BAD;
 }
 
+/* A refusal for lack of space can wait long behind the replies before it. */
+enum fate client_fate_in_batch(struct workload *w,
+                               struct bytes text,
+                               bool may_write,
+                               uint64_t sent_us)
+{
+    bool may_be_old = may_write && w->options.has_full_disks && sent_us < w->healed_us &&
+                      starts_with(text, "MISCONF ");
+    return may_be_old ? FATE_REFUSED : client_fate_of_error(w, text, may_write);
+}
+
 bool client_is_eviction(const struct workload *w, const struct resp_value *v)
 {
     return w->options.has_tight_memory && v->type == RESP_TYPE_ERROR &&
@@ -403,16 +414,12 @@ static void take_pipelined(struct workload_client *c,
     if (v->type == RESP_TYPE_ERROR) {
         bool may_need_space = pipeline_is_write(command) || pipeline_meets_any_key(command) ||
                               may_refuse_large_read(w, command, v->text);
-        /* With order by key, an early refusal can wait long behind the replies before it. */
-        bool may_be_old = c->has_old_pipeline && may_need_space && w->options.has_full_disks &&
-                          starts_with(v->text, "MISCONF ");
-        fate = may_be_old ? FATE_REFUSED : client_fate_of_error(w, v->text, may_need_space);
+        fate = client_fate_in_batch(w, v->text, may_need_space, c->pipelined_us);
         pipeline_not_told(c->pipeline, fate == FATE_REFUSED);
     } else if (!pipeline_told(c->pipeline, v, items)) {
         fate = FATE_BAD;
     }
     c->pending_count--;
-    c->has_old_pipeline = c->has_old_pipeline && c->pending_count > 0;
     if (fate == FATE_BAD) {
         fail_pipeline(c, command, v);
     }

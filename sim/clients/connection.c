@@ -78,22 +78,13 @@ static void turn_away(struct asker *a)
     a->node = (a->node + 1) % a->workload->network->machine_count;
 }
 
-enum fate asker_fate_in_batch(const struct asker *a, struct bytes error)
-{
-    /* A refusal for lack of space may have come long before the batch's last reply. */
-    const struct workload *w = a->workload;
-    bool may_be_old =
-        w->options.has_full_disks && a->sent_us < w->healed_us && starts_with(error, "MISCONF ");
-    return may_be_old ? FATE_REFUSED : client_fate_of_error(a->workload, error, true);
-}
-
 enum fate asker_fate_of_error(struct asker *a, const struct resp_value *error)
 {
     /* An empty directory lets an older build start again. */
     bool may_be_older = a->workload->network->machines[a->node]->is_wiped;
     enum fate fate = may_be_older && starts_with(error->text, "ERR the command '")
                          ? FATE_REFUSED
-                         : asker_fate_in_batch(a, error->text);
+                         : client_fate_in_batch(a->workload, error->text, true, a->sent_us);
     if (fate == FATE_BAD) {
         asker_fail(a, "nothing explains this error");
     }

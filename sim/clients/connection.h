@@ -53,8 +53,6 @@ static inline bool asker_is_connected(const struct asker *a)
 void asker_hang_up(struct asker *a);
 /* Takes the next value off the replies. */
 struct resp_value asker_take(struct bytes *replies);
-/* Classifies an error in a batch, of which the asker knows only when it was sent and has ended. */
-enum fate asker_fate_in_batch(const struct asker *a, struct bytes error);
 /* Classifies an error that any command can get. After it, the asker turns to another node. */
 enum fate asker_fate_of_error(struct asker *a, const struct resp_value *error);
 /* Fails the run because of replies that cannot be. */

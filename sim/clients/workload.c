@@ -306,9 +306,6 @@ void workload_expect_space(struct workload *w, uint64_t patience_us)
     }
     w->healed_us = w->world->now_us;
     w->no_space_until_us = from_us + patience_us;
-    for (unsigned i = 0; i < w->client_count; i++) {
-        w->clients[i].has_old_pipeline = w->clients[i].pending_count > 0;
-    }
 }
 
 void workload_drain(struct workload *w)

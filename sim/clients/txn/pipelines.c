@@ -197,7 +197,7 @@ static enum fate take_deal(struct deal_pipeline *c, uint32_t deal, struct bytes 
         }
     }
     if (error.type == RESP_TYPE_ERROR) {
-        return asker_fate_in_batch(&c->asker, error.text);
+        return client_fate_in_batch(c->asker.workload, error.text, true, c->asker.sent_us);
     }
     return take_result(&c->deals->history, deal, form, reply) ? FATE_TOLD : FATE_BAD;
 }
