@@ -1,15 +1,13 @@
 """Gives nodes clocks that a test can set or slow down."""
 
-import contextlib
 import os
-import signal
 import struct
 import time
 from pathlib import Path
-from typing import Iterator, Sequence
+from typing import Sequence
 
 from certificates import must
-from lib import Server, temp_dir
+from lib import Server, paused, temp_dir
 
 CLOCK_MONOTONIC_COARSE = 6  # libuv may use this one.
 
@@ -18,16 +16,6 @@ def built(name: str) -> str:
     library = f"{temp_dir()}/{name}.so"
     must("cc", "-O2", "-shared", "-fPIC", "-o", library, Path(__file__).with_name(f"{name}.c"))
     return library
-
-
-@contextlib.contextmanager
-def paused(*nodes: Server) -> Iterator[None]:
-    for node in nodes:
-        node.process.send_signal(signal.SIGSTOP)
-        os.waitpid(node.process.pid, os.WUNTRACED)
-    yield
-    for node in nodes:
-        node.process.send_signal(signal.SIGCONT)
 
 
 class Clocks:

@@ -10,6 +10,7 @@ DOUGONG_TIER=full runs those others with all their rounds, and DOUGONG_TIER=long
 """
 
 import atexit
+import contextlib
 import ctypes
 import itertools
 import os
@@ -24,6 +25,7 @@ import tempfile
 import threading
 import time
 import traceback
+from collections.abc import Iterator
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent.parent
@@ -339,6 +341,18 @@ class Server:
 _servers = []
 _dirs = []
 _kept = set()
+
+
+@contextlib.contextmanager
+def paused(*nodes: Server) -> Iterator[None]:
+    for node in nodes:
+        node.process.send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, node.process.pid, os.WSTOPPED)
+    try:
+        yield
+    finally:
+        for node in nodes:
+            node.process.send_signal(signal.SIGCONT)
 
 
 def temp_dir():

@@ -1,8 +1,6 @@
 """What the tests of users share."""
 
-import contextlib
-import signal
-from typing import Any, Iterator
+from typing import Any
 
 from lib import START_SECONDS, Client, ReplyError, Server, check, check_eq, wait_until
 
@@ -80,17 +78,6 @@ def settled(where: Server | Client, line: str) -> Any:
 
     wait_until(is_final, START_SECONDS, f"an answer to {line}")
     return replies[-1]
-
-
-@contextlib.contextmanager
-def paused(*nodes: Server) -> Iterator[None]:
-    for node in nodes:
-        node.process.send_signal(signal.SIGSTOP)
-    try:
-        yield
-    finally:
-        for node in nodes:
-            node.process.send_signal(signal.SIGCONT)
 
 
 def whole_log(node: Server) -> str:

@@ -4,8 +4,7 @@ import hashlib
 import random
 from typing import Callable, NamedTuple
 
-from clocks import paused
-from lib import Client, ReplyError, check
+from lib import Client, ReplyError, check, paused
 
 PATIENCE_SECONDS = 120
 CLIENTS = 50

@@ -5,9 +5,8 @@ import select
 from typing import Any
 
 import helpers  # noqa: F401
-from clocks import paused
 from cluster import Cluster, as_dict
-from lib import Client, ReplyError, Server, check, check_eq, run
+from lib import Client, ReplyError, Server, check, check_eq, paused, run
 from load import info
 
 KEYS = [f"key{i}" for i in range(100)]

@@ -14,8 +14,19 @@ from typing import Any
 import helpers  # noqa: F401
 import zk
 from certificates import TlsClient, TlsNode, must, tool
-from lib import BINARY, Client, Server, check, check_eq, free_port, long, run, temp_dir, wait_until
-from logins import paused
+from lib import (
+    BINARY,
+    Client,
+    Server,
+    check,
+    check_eq,
+    free_port,
+    long,
+    paused,
+    run,
+    temp_dir,
+    wait_until,
+)
 from members import Facts, Members, check_says
 from monitoring.test_doctor import OF_STARVATION, WAIT_SECONDS, await_finding, by_verb
 

@@ -29,11 +29,12 @@ from lib import (
     free_port,
     free_ports,
     long,
+    paused,
     run,
     temp_dir,
     wait_until,
 )
-from logins import ask, check_error, log_in, ok, paused, say, tell
+from logins import ask, check_error, log_in, ok, say, tell
 
 REQUEST_BYTES = 16 * 1024
 CONNECTIONS = 128

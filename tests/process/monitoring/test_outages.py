@@ -7,8 +7,8 @@ from pathlib import Path
 import helpers  # noqa: F401
 from certificates import tool
 from cluster import Cluster, as_dict
-from lib import BINARY, ReplyError, Server, check, check_eq, long, run, wait_until
-from logins import ask, check_error, launch, log_in, ok, paused, say, settled, whole_log
+from lib import BINARY, ReplyError, Server, check, check_eq, long, paused, run, wait_until
+from logins import ask, check_error, launch, log_in, ok, say, settled, whole_log
 from test_http import WITH_KEYS, WITHOUT_KEYS, Web, with_http
 
 WAIT_SECONDS = 30

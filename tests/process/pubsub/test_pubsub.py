@@ -1,9 +1,7 @@
 #!/usr/bin/env python3
 """Pub/sub on three nodes: who gets a message and when, what faults do, and the limits."""
 
-import os
 import re
-import signal
 import socket
 import threading
 from collections import defaultdict
@@ -14,7 +12,7 @@ from pathlib import Path
 
 import helpers  # noqa: F401
 from cluster import Cluster, Node
-from lib import Client, ReplyError, check, check_eq, long, run, shorten, wait_until
+from lib import Client, ReplyError, check, check_eq, long, paused, run, shorten, wait_until
 from members import Members
 
 WATCHDOG_SECONDS = 280
@@ -356,16 +354,6 @@ def test_only_what_is_committed_is_delivered() -> None:
 # ---- faults
 
 
-@contextmanager
-def stopped(nodes: Sequence[Node]) -> Iterator[None]:
-    for node in nodes:
-        node.process.send_signal(signal.SIGSTOP)
-        os.waitid(os.P_PID, node.process.pid, os.WSTOPPED)
-    yield
-    for node in nodes:
-        node.process.send_signal(signal.SIGCONT)
-
-
 class Publisher(threading.Thread):
     """Publishes rising numbers through one node whenever that runs, until it is told to end."""
 
@@ -448,7 +436,7 @@ def test_a_stopped_node_is_not_waited_for() -> None:
     cluster = started()
     *others, sleeper = cluster.nodes
     with listening([sleeper], "asleep") as (listener,):
-        with stopped([sleeper]):
+        with paused(sleeper):
             for node in others:
                 replies = pipeline(node, [("PUBLISH", "asleep", node.number)] * ROUNDS)
                 check_published(replies, f"PUBLISH at node {node.number}")
@@ -461,7 +449,7 @@ def test_a_stopped_node_is_not_waited_for() -> None:
 def test_without_a_majority() -> None:
     cluster = started(SHORT_TIMEOUT_MS)
     node, *others = cluster.nodes
-    with listening([node], "quiet") as (listener,), stopped(others):
+    with listening([node], "quiet") as (listener,), paused(*others):
         check_error(call(node, "PUBLISH", "c", "x"), "^UNKNOWNRESULT", "the others are stopped")
         for other in others:
             other.kill()

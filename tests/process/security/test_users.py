@@ -12,7 +12,7 @@ from typing import Any
 import helpers  # noqa: F401
 import lib
 from cluster import Cluster, as_dict
-from lib import BINARY, Client, Server, check, check_eq, long, temp_dir, wait_until
+from lib import BINARY, Client, Server, check, check_eq, long, paused, temp_dir, wait_until
 from logins import (
     CLOSED,
     EVERYTHING,
@@ -22,7 +22,6 @@ from logins import (
     launch,
     log_in,
     ok,
-    paused,
     say,
     settled,
     tell,
