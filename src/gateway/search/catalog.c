@@ -176,7 +176,7 @@ bool search_remove(struct routine *routine, struct bytes name, struct blob *defi
 /*
  * An *era* is the time between two flushes of database 0. Those of two clusters differ, so that a
  * flush also takes an index that has come from a backup. A recovery may lose flushes, so it begins
- * a new era too. The node has its map before any recovered group answers (RECOVER-3).
+ * a new era too. The node has its map before a recovered group of keys answers (RECOVER-3).
  */
 static bool read_era(struct routine *routine, uint64_t *out_era)
 {
@@ -328,16 +328,24 @@ static bool knows_of_any(const struct gateway_search *g)
     return indexes_are_defined(g->indexes) || g->has_refresher;
 }
 
+/* A recovery that the node did not know of at the flush has not made an index older than that. */
+static bool is_behind_flush(struct routine *routine, uint64_t era, uint64_t now, uint32_t recovered)
+{
+    uint64_t own = era - get_u64_le(search_of(routine)->cluster_id.data);
+    return (uint32_t)era == (uint32_t)now && own >> 32 >= recovered;
+}
+
 /* The era is read after the catalog, so that no index in there is of a later one (INDEX-8). */
 static bool remove_flushed(struct routine *routine)
 {
     struct omap stored = {0};
     uint64_t era = 0;
+    uint32_t recovered = (*search_of(routine)->map)->recovered;
     bool is_good = read_all(routine, &stored) && (stored.count == 0 || read_era(routine, &era));
     omap_each(item, &stored) {
         struct error error;
         struct schema *s = schema_create(blob_bytes(item.value), &error);
-        if (is_good && (s == NULL || s->era != era)) {
+        if (is_good && (s == NULL || !is_behind_flush(routine, s->era, era, recovered))) {
             routine_renew(routine);
             is_good = search_remove(routine, item.key, item.value);
         }
