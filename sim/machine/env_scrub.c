@@ -117,9 +117,16 @@ uint64_t sim_env_log_segment(const struct sim_env *e, bool is_oldest)
     return is_oldest ? log_segment_oldest(&e->node->log) : log_segment_newest(&e->node->log);
 }
 
-/* Unlike RocksDB, the simulated store loses its damage with the replica, so no rebuild is due. */
+/*
+ * Unlike RocksDB, the simulated store loses its damage with the replica, so no rebuild is due. But
+ * the node's own rows keep theirs, and the operator does what the doctor says.
+ */
 void sim_env_forget_damage(struct sim_env *e)
 {
+    if (e->is_rotten && sim_env_is_running(e) && e->node->scrub.has_own_damage) {
+        sim_env_rebuild(e);
+        return;
+    }
     if (e->is_rotten && sim_env_is_running(e)) {
         e->node->scrub.look_us = UINT64_MAX;
     }

@@ -117,6 +117,7 @@ struct node_scrub {
     uint64_t held_until_us; /* No compaction begins until then; 0 without damage. */
     uint32_t damaged_group;
     bool is_damaged;
+    bool has_own_damage; /* in its loans or indexes */
     bool has_looked;
     bool wants_rebuild;
 };

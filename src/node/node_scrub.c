@@ -17,7 +17,8 @@
 static void on_own_rows(struct store_range *range)
 {
     struct node *node = container_of(range, struct node, scrub.own_rows);
-    if (!range->is_end && node->cluster.state == NODE_STATE_RUNNING) {
+    node->scrub.has_own_damage |= range->status != STATUS_OK;
+    if (range->status == STATUS_OK && !range->is_end && node->cluster.state == NODE_STATE_RUNNING) {
         store_range_start(&node->store, range);
     } else {
         store_range_deinit(range);
@@ -25,13 +26,14 @@ static void on_own_rows(struct store_range *range)
     }
 }
 
-/* The loans and the heads of indexes belong to no group. Damage there halts the node. */
+/* The loans and the heads of indexes belong to no group, so no digest covers them. */
 static void read_own_rows(struct node *node)
 {
     struct store_range *range = &node->scrub.own_rows;
-    if (range->done == NULL) {
+    if (range->done == NULL && node_store_lasts(node)) {
         store_range_init(range);
         range->bytes_max = MIB;
+        range->may_fail = true;
         range->done = on_own_rows;
         row_key_append_generation(&range->from, LOANS_GROUP, 0);
         row_key_append_generation(&range->to, LOANS_GROUP, 1);
@@ -68,7 +70,7 @@ static void read_marker(void *ctx, const char *name)
         return;
     }
     uint64_t group = strtoull(name + strlen(MARKER_PREFIX), &rest, 10);
-    if (*rest == '.' && group <= LIMIT_GROUPS) {
+    if (*rest == '.' && (group <= LIMIT_GROUPS || group == LOANS_GROUP)) {
         node->scrub.damaged_group = (uint32_t)group;
         node->scrub.damaged_id = strtoull(rest + 1, NULL, 10);
         node->scrub.is_damaged = node->scrub.marker.is_written = true;
@@ -107,6 +109,11 @@ static void note_damage(struct node *node)
         const struct replica *r = node->groups[group].replica;
         own->damaged_id = r != NULL ? replica_id(r) : 0;
         own->damaged_group = group;
+        own->is_damaged = true;
+    }
+    own->has_own_damage |= indexes_have_met_damage(node->indexes);
+    if (own->has_own_damage && !own->is_damaged) {
+        own->damaged_group = LOANS_GROUP; /* It has no replica that must be outvoted first. */
         own->is_damaged = true;
     }
     const char *dir = node->disk.options.rocks_dir;

@@ -88,7 +88,9 @@ bool job_check_step(struct index_job *job)
     if (job->check.place < end) {
         add_expected(&c, &cursor, end);
     }
-    bool is_done = job->check.place == end && subtract_stored(&c, &cursor);
+    bool are_keys_read = job->check.place == end && job->reader.status == STATUS_OK;
+    bool is_done = are_keys_read && subtract_stored(&c, &cursor);
+    job->check.has_met_damage = are_keys_read && job->reader.status != STATUS_OK;
     row_maker_deinit(&c.maker);
     store_cursor_deinit(&cursor);
     return is_done;

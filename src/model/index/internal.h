@@ -68,6 +68,7 @@ struct indexes {
     uint64_t tidy_us;    /* Then they have been the same for long. It is 0 once that is handled. */
     uint64_t now_us; /* of the last turn, as the last write-back may come when there is no clock */
     bool has_labels; /* The catalog has the built-in index, which no definition removes. */
+    bool has_met_damage; /* A check could not read a partition. */
     bool must_place;
     bool may_build;
     bool is_building;
@@ -227,9 +228,10 @@ struct index_job {
     uint64_t room_bytes;  /* It may add so much to those. */
     uint64_t added_bytes;
     struct {
-        uint64_t place;  /* of the next object */
-        struct buf next; /* the next row of the partition */
-        uint64_t sum;    /* the hashes of the rows that should be there, less those that are */
+        uint64_t place;      /* of the next object */
+        struct buf next;     /* the next row of the partition */
+        uint64_t sum;        /* the hashes of the rows that should be there, less those that are */
+        bool has_met_damage; /* in the partition; that in the keys is left to the scrub's digest */
     } check;
 };
 

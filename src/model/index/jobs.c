@@ -74,6 +74,9 @@ static enum status run(struct store_visit *visit)
     bool is_done = true;
     if (work == INDEX_CHECK) {
         is_done = job_check_step(job);
+        if (job->reader.status != STATUS_OK) {
+            return STATUS_CORRUPT; /* Unlike IO, this does not halt the node (SCRUB-4). */
+        }
     } else if (work != INDEX_DESCRIBE) {
         yield_begin(YIELD_NEVER);
         (work == INDEX_SEARCH ? job_search : job_list)(job);
@@ -173,6 +176,8 @@ static void on_visited(struct store_visit *visit)
             if (job->check.sum != 0) {
                 condemn(job);
             }
+        } else if (job->check.has_met_damage) {
+            ix->has_met_damage = true;
         } else if (atomic_load(&job->is_cancelled)) {
             fail_late(job);
         }
@@ -295,6 +300,11 @@ void indexes_check(struct indexes *ix, const struct keyspace *home)
             (void)indexes_ask(ix, &question);
         }
     }
+}
+
+bool indexes_have_met_damage(const struct indexes *ix)
+{
+    return ix->has_met_damage;
 }
 
 void jobs_stop(struct indexes *ix)

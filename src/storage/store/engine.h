@@ -57,6 +57,7 @@ struct store_scan {
      * to STORE_SERIES_MAX. The engine may then keep its place between them.
      */
     uint8_t series;
+    bool is_read_once; /* Its blocks enter no cache, where they would hide damage from a scrub. */
 };
 
 struct store_engine_ops {

@@ -292,7 +292,7 @@ static rocksdb_readoptions_t *range_options(const rocksdb_snapshot_t *snapshot,
 {
     rocksdb_readoptions_t *options = rocksdb_readoptions_create();
     rocksdb_readoptions_set_verify_checksums(options, 1);
-    rocksdb_readoptions_set_fill_cache(options, scan->snapshot == NULL ? 1 : 0);
+    rocksdb_readoptions_set_fill_cache(options, scan->snapshot == NULL && !scan->is_read_once);
     rocksdb_readoptions_set_snapshot(options, snapshot);
     rocksdb_readoptions_set_total_order_seek(options, 1);
     return options;

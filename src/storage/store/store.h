@@ -449,14 +449,15 @@ struct store_range {
     struct buf from;                 /* advanced past the last row read, for the next start */
     struct buf to;
     uint64_t bytes_max;
+    bool may_fail; /* Otherwise a failure halts the node instead of calling done(). */
     void (*done)(struct store_range *r);
     /* Result: */
+    enum status status;
     struct omap rows;
     bool is_end; /* no row is left before `to` */
     /* private */
     struct store *store;
     struct env_work work;
-    enum status status;
     bool is_running;
 };
 

@@ -136,6 +136,7 @@ static void range_run(struct env_work *w)
         .snapshot = r->snapshot != NULL ? r->snapshot->frozen : NULL,
         .to = buf_bytes(&r->to),
         .bytes_max = r->bytes_max,
+        .is_read_once = true,
     };
     yield_begin(r->snapshot != NULL ? YIELD_COPY : YIELD_NEVER);
     r->status = store_scan_on(r->store->engine, scan, &r->from, &r->rows, &r->is_end);
@@ -146,7 +147,7 @@ static void range_done(struct env_work *w)
 {
     struct store_range *r = container_of(w, struct store_range, work);
     r->is_running = false;
-    if (end_reader(r->store, r->snapshot, r->status != STATUS_OK)) {
+    if (end_reader(r->store, r->snapshot, r->status != STATUS_OK && !r->may_fail)) {
         r->done(r);
     }
 }

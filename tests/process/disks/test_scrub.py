@@ -12,6 +12,7 @@ import helpers  # noqa: F401
 from disks.test_damage import flip, tables
 from lib import check, check_eq, long, run, sample_or_all, wait_until
 from members import SETTLE_SECONDS, Members, check_says
+from searching import wait_built
 
 KEYS = 2000
 SYNCS = 5  # Each scrub has the store synced, which reports a compaction that has failed.
@@ -141,8 +142,36 @@ def damage(cluster, node):
 
 def damaged(count):
     cluster = filled(count, 1, value=lambda: random.randbytes(1000))
+    check_eq(cluster.nodes[0].call("FT.CREATE", "i", "SCHEMA", "g", "TAG"), "OK", "FT.CREATE")
+    wait_built(cluster.nodes[0], "i")  # The check of an index reads the damaged keys too.
     damage(cluster, cluster.nodes[-1])
     return cluster
+
+
+def with_damaged_head(count):
+    """The start has just read that block. A long prefix gives the head a block of its own."""
+    cluster = filled(count, 1)
+    node = cluster.nodes[-1]
+    prefix = random.randbytes(8000)
+    check_eq(node.call("FT.CREATE", "i", "PREFIX", 1, prefix, "SCHEMA", "g", "TAG"), "OK", "index")
+    wait_built(node, "i")
+    node.stop()
+    node.start()
+    cluster.wait_healthy()
+    table = [table for table in tables(node) if prefix[4000:4016] in table.read_bytes()][-1]
+    flip(table, [table.read_bytes().rindex(prefix[4000:4016])])
+    for each in cluster.nodes:
+        each.call("DOUGONG", "VERIFY")
+    return cluster
+
+
+def test_a_scrub_meets_damage_in_the_head_of_an_index():
+    cluster = with_damaged_head(3)
+    cluster.nodes[-1].wait_said("store_damaged")
+    cluster.wait_healthy()
+    (alone,) = with_damaged_head(1).nodes
+    wait_until(lambda: "store-damaged" in findings(alone), SETTLE_SECONDS, "the finding")
+    check_eq(alone.call("GET", "key:7"), b"right", "a key of the only copy")
 
 
 def test_damage_does_not_halt_the_only_copy():
