@@ -10,8 +10,9 @@ from pathlib import Path
 from typing import Any, Callable, Iterator, Optional
 
 import zk
+from cluster import steady_leaders
 from distant import Distant
-from lib import Client, ReplyError, check, free_port, temp_dir, wait_until
+from lib import BINARY, Client, ReplyError, check, free_port, temp_dir, wait_until
 from members import SETTLE_SECONDS, Member
 
 NEAR, FAR = (
@@ -51,7 +52,10 @@ class Site(Distant):
     """Each node has a zone of its own, and a port for ZooKeeper's clients."""
 
     def __init__(self, count: int, kind: "Kind") -> None:
-        super().__init__(count, kind.groups, ["--cache-memory", "8mb"] if kind.is_cold else [])
+        more = ["--cache-memory", "8mb"] if kind.is_cold else []
+        # Behind a backlog a hand-over loses large replies, so only the load that wants one gets it.
+        more += [] if kind.beside is Site.hand_over else steady_leaders(BINARY)
+        super().__init__(count, kind.groups, more)
         self.kind = kind
         self.gate = Path(temp_dir(), "gate")
         self.zk_ports = [free_port() for _ in self.nodes]

@@ -171,8 +171,14 @@ class Members(Cluster):
         self.wait_placed(lambda row: sorted(row["voting"]) == wanted, f"{wanted} vote", seconds)
 
     def leader(self, group: int = 1) -> Member:
-        wait_until(lambda: group in self.leaders(), SETTLE_SECONDS, f"group {group} has a leader")
-        return self.nodes[self.leaders()[group] - 1]
+        seen: dict[int, int] = {}  # A second look might fall into a hand-over.
+
+        def has_leader() -> bool:
+            seen.update(self.leaders())
+            return group in seen
+
+        wait_until(has_leader, SETTLE_SECONDS, f"group {group} has a leader")
+        return self.nodes[seen[group] - 1]
 
     def keys_named(self, name: str) -> list[str]:
         """One in each group."""
