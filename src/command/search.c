@@ -81,9 +81,9 @@ const struct command command_table_search[] = {
         .summary = "Delete those keys that have a type",
     },
     {
-        .name = "flushepoch",
-        .handler = search_flush_epoch,
-        .id = COMMAND_ID_FLUSHEPOCH,
+        .name = "lastflush",
+        .handler = search_last_flush,
+        .id = COMMAND_ID_LASTFLUSH,
         .semantics = 1,
         .policy = COMMAND_ALL_GROUPS,
         .merge = COMMAND_MERGE_SUM,

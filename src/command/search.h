@@ -20,9 +20,9 @@ void search_write_unknown(struct buf *reply, const struct command *command, stru
 /* This is the handler of the commands that only read (search_within.c). */
 enum command_result command_run_by_index(struct command_call *call);
 
-/* These are the handlers of DELTYPED, UNDEFINE and FLUSHEPOCH (search_removal.c). */
+/* These are the handlers of DELTYPED, UNDEFINE and LASTFLUSH (search_removal.c). */
 enum command_result search_delete_typed(struct command_call *call);
 enum command_result search_undefine(struct command_call *call);
-enum command_result search_flush_epoch(struct command_call *call);
+enum command_result search_last_flush(struct command_call *call);
 
 #endif

@@ -49,7 +49,7 @@ enum command_result search_undefine(struct command_call *call)
     return collection_finish(&c);
 }
 
-enum command_result search_flush_epoch(struct command_call *call)
+enum command_result search_last_flush(struct command_call *call)
 {
-    return command_integer(call, view_count(call->view).epoch);
+    return command_integer(call, (int64_t)view_count(call->view).last_flush);
 }

@@ -174,21 +174,20 @@ bool search_remove(struct routine *routine, struct bytes name, struct blob *defi
 }
 
 /*
- * An *era* is the time between two flushes of database 0. Those of two clusters differ, so that a
- * flush also takes an index that has come from a backup. A recovery may lose flushes, so it begins
- * a new era too. The node has its map before a recovered group of keys answers (RECOVER-3).
+ * An *era* is the time between two flushes of database 0. It is named by an operation counter,
+ * which does not repeat even if a recovery loses a flush (RECOVER-4). The eras of two clusters
+ * differ, so that a flush also takes an index that has come from a backup.
  */
 static bool read_era(struct routine *routine, uint64_t *out_era)
 {
     struct call_request request = {router_slots(routine->all->router)->owners[0],
-                                   COMMAND_ID_FLUSHEPOCH,
+                                   COMMAND_ID_LASTFLUSH,
                                    .pass = routine->pass};
     if (!routine_ask_past_splits(routine, &request)) {
         return false;
     }
-    const struct gateway_search *g = search_of(routine);
-    *out_era = get_u64_le(g->cluster_id.data) + ((uint64_t)(*g->map)->recovered << 32) +
-               (uint64_t)routine->call.value.integer;
+    *out_era =
+        get_u64_le(search_of(routine)->cluster_id.data) + (uint64_t)routine->call.value.integer;
     return true;
 }
 
@@ -328,24 +327,16 @@ static bool knows_of_any(const struct gateway_search *g)
     return indexes_are_defined(g->indexes) || g->has_refresher;
 }
 
-/* A recovery that the node did not know of at the flush has not made an index older than that. */
-static bool is_behind_flush(struct routine *routine, uint64_t era, uint64_t now, uint32_t recovered)
-{
-    uint64_t own = era - get_u64_le(search_of(routine)->cluster_id.data);
-    return (uint32_t)era == (uint32_t)now && own >> 32 >= recovered;
-}
-
 /* The era is read after the catalog, so that no index in there is of a later one (INDEX-8). */
 static bool remove_flushed(struct routine *routine)
 {
     struct omap stored = {0};
     uint64_t era = 0;
-    uint32_t recovered = (*search_of(routine)->map)->recovered;
     bool is_good = read_all(routine, &stored) && (stored.count == 0 || read_era(routine, &era));
     omap_each(item, &stored) {
         struct error error;
         struct schema *s = schema_create(blob_bytes(item.value), &error);
-        if (is_good && (s == NULL || !is_behind_flush(routine, s->era, era, recovered))) {
+        if (is_good && (s == NULL || s->era != era)) {
             routine_renew(routine);
             is_good = search_remove(routine, item.key, item.value);
         }

@@ -4,7 +4,6 @@
 
 #include "gateway/routine/routine.h"
 #include "model/index/indexes.h"
-#include "planning/placement/map.h"
 
 /*
  * This hash of the metadata group has the definition of each index under its name. Once an index
@@ -12,12 +11,11 @@
  */
 #define INDEXES_KEY "indexes"
 
-/* The owner sets the first four fields. */
+/* The owner sets the first three fields. */
 struct gateway_search {
     struct routines *routines;
     struct indexes *indexes;
     struct bytes cluster_id; /* is random */
-    struct map *const *map;  /* this node's newest */
     bool is_outdated;        /* The catalog may have changed since the last refresh began. */
     bool has_refresher;
     bool has_watcher;

@@ -9,6 +9,8 @@
 
 /* This is added to the number of a database whose tallies follow. Without them it has none yet. */
 #define HAS_TALLIES 0x100u
+/* This is added if the last flush found the database empty, and its counter follows. */
+#define HAS_EMPTY_FLUSH 0x200u
 
 /* ---- bands ----------------------------------------------------------------------------------- */
 
@@ -136,7 +138,7 @@ static void decode_tallies(struct decoder *in, struct database *d, unsigned leve
 static bool is_untouched(const struct database *d)
 {
     return d->epoch == 0 && d->keys == 0 && d->expiring == 0 && d->chore_end == 0 &&
-           d->garbage == 0;
+           d->garbage == 0 && d->flushed_empty_at == 0;
 }
 
 static uint8_t append_databases(struct buf *out, const struct database *databases, unsigned level)
@@ -148,12 +150,16 @@ static uint8_t append_databases(struct buf *out, const struct database *database
         if (is_untouched(d)) {
             continue;
         }
-        buf_append_u32(out, i | (has_tallies(d, level) ? HAS_TALLIES : 0));
+        uint32_t head = i | (has_tallies(d, level) ? HAS_TALLIES : 0);
+        buf_append_u32(out, head | (d->flushed_empty_at > 0 ? HAS_EMPTY_FLUSH : 0));
         buf_append_u32(out, d->epoch);
         buf_append_u64(out, d->keys);
         buf_append_u64(out, d->expiring);
         if (level >= LEVEL_DELETIONS) {
             buf_append_u64(out, d->flushed_at);
+        }
+        if (d->flushed_empty_at > 0) {
+            buf_append_u64(out, d->flushed_empty_at);
         }
         if (level >= LEVEL_PAGES) {
             buf_append_u64(out, d->pages);
@@ -182,12 +188,16 @@ static bool decode_databases(struct decoder *in, uint8_t count, struct state_row
     for (uint8_t i = 0; i < count; i++) {
         uint64_t mask = 0;
         uint32_t head = decode_u32(in);
-        uint32_t number = head & ~HAS_TALLIES;
+        uint32_t number = head & ~(HAS_TALLIES | HAS_EMPTY_FLUSH);
         struct database d = {.epoch = decode_u32(in)};
         d.keys = decode_u64(in);
         d.uncounted = d.keys;
         d.expiring = decode_u64(in);
         d.flushed_at = row->level >= LEVEL_DELETIONS ? decode_u64(in) : 0;
+        if ((head & HAS_EMPTY_FLUSH) != 0) {
+            d.flushed_empty_at = decode_u64(in);
+            decoder_require(in, row->level >= LEVEL_SEARCH && d.flushed_empty_at > d.flushed_at);
+        }
         if (row->level >= LEVEL_PAGES) {
             d.pages = decode_u64(in);
             d.garbage = decode_u64(in);

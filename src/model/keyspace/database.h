@@ -35,6 +35,8 @@ struct database {
     uint64_t expiring; /* number of objects with object_due_ms, and so of expiry index rows */
     /* This is the operation counter at the last flush. It is replicated from LEVEL_DELETIONS on. */
     uint64_t flushed_at;
+    /* The same for a later flush that found nothing, or 0. Only INDEX-8 needs it. */
+    uint64_t flushed_empty_at;
     uint64_t pages;   /* number of pages that belong to objects */
     uint64_t garbage; /* number of pages that wait for their removal, or are staged (PIECE-9) */
     /* The queue of chores has the rows with chore_first <= number < chore_end. */

@@ -76,7 +76,8 @@ struct view;
 struct view_counts {
     uint64_t keys;
     uint64_t expiring; /* keys that have an expiry, or a field with one */
-    uint32_t epoch;    /* the flush epoch; only view_count of a group's own view sets it */
+    /* This is the operation counter at that time. Only view_count of a group's own view sets it. */
+    uint64_t last_flush;
 };
 
 /*

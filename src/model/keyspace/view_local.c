@@ -611,8 +611,10 @@ static void local_select(struct view *view, uint8_t database)
 static void local_count(struct view *view, struct view_counts *out_counts)
 {
     struct view_local *v = local_of(view);
-    uint64_t keys = overlay_count(v, v->space.database, UINT64_MAX);
-    *out_counts = (struct view_counts){keys, local_database(v)->expiring, local_database(v)->epoch};
+    const struct database *d = local_database(v);
+    *out_counts = (struct view_counts){.keys = overlay_count(v, v->space.database, UINT64_MAX),
+                                       .expiring = d->expiring,
+                                       .last_flush = MAX(d->flushed_at, d->flushed_empty_at)};
 }
 
 static struct view_counts local_count_bands(struct view *view, uint64_t bands)
@@ -636,7 +638,7 @@ static void drop_rows(struct view_local *v, enum row_kind kind)
 /*
  * Starts a new flush epoch, so that the old rows are never looked up again. An empty database is
  * skipped, because every read must check the dropped ranges until the next write-back. But the
- * epoch of database 0 in the first slot tells which indexes a flush takes (INDEX-8).
+ * last flush of database 0 in the first slot tells which indexes a flush takes (INDEX-8).
  */
 static void local_flush(struct view *view)
 {
@@ -644,13 +646,14 @@ static void local_flush(struct view *view)
     ensure(v->operations != NULL);
     struct database *d = local_database(v);
     view_tell(view, (struct touch){.kind = TOUCH_FLUSHED, .database = v->space.database});
-    bool is_empty = d->keys == 0 && database_chores(d) == 0;
-    bool counts = v->execution.counts_flushes && v->space.database == 0 && view->slot_first == 0;
-    if (is_empty && !counts) {
+    if (d->keys == 0 && database_chores(d) == 0) {
+        if (v->execution.counts_flushes && v->space.database == 0 && view->slot_first == 0) {
+            d->flushed_empty_at = ++*v->operations;
+        }
         return;
     }
     ensure(v->space.epoch == d->epoch && d->epoch < UINT32_MAX);
-    v->stats->databases_flushed += is_empty ? 0 : 1;
+    v->stats->databases_flushed++;
     for (unsigned i = 0; i < DATABASE_KINDS; i++) {
         if (database_rows(d, i) > 0) {
             drop_rows(v, database_kind(i));
@@ -660,12 +663,11 @@ static void local_flush(struct view *view)
     if (v->is_walking) {
         v->walked |= 1u << v->space.database; /* Only this entry can add rows now. */
     }
-    uint64_t flushed_at = is_empty ? d->flushed_at : ++*v->operations;
-    *d = (struct database){.epoch = d->epoch + 1, .flushed_at = flushed_at};
+    *d = (struct database){.epoch = d->epoch + 1, .flushed_at = ++*v->operations};
     v->space.epoch = d->epoch;
     v->flushed |= 1u << v->space.database;
     v->is_known = false;
-    if (v->history != NULL && !is_empty) {
+    if (v->history != NULL) {
         history_add_flush(v);
     }
 }

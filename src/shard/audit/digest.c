@@ -53,6 +53,9 @@ uint64_t shard_hash_head(const struct shard *s)
         if (s->state.level >= LEVEL_DELETIONS) {
             hash = scrub_mix(hash, d->flushed_at);
         }
+        if (d->flushed_empty_at > 0) {
+            hash = scrub_mix(hash, d->flushed_empty_at);
+        }
         hash =
             scrub_mix(scrub_mix(scrub_mix(scrub_mix(hash, d->pages), d->garbage), d->chore_first),
                       d->chore_end);

@@ -17,12 +17,11 @@ struct script_solo {
     enum script_verdict verdict;
 };
 
-/* The epoch of database 0 also rises if that is flushed while it is empty (INDEX-8). */
 static uint64_t count_flushes(const struct shard *s)
 {
     uint64_t count = 0;
     for (unsigned i = 0; i < DATABASE_COUNT; i++) {
-        count += i > 0 ? s->state.databases[i].epoch : s->state.databases[i].flushed_at;
+        count += s->state.databases[i].epoch;
     }
     return count;
 }

@@ -256,6 +256,24 @@ TEST(with_tallies)
     buf_deinit(&out);
 }
 
+TEST(with_a_flush_that_found_nothing)
+{
+    /* The fields of pages and of sizes follow, which are all zero. */
+    static const uint8_t database[104] = {0, 2, [32] = 9};
+    struct state_row row = {.base = {.index = 3, .term = 2}, .level = LEVEL_SEARCH};
+    struct buf out = buf_empty(KIB);
+    row.databases[0].flushed_empty_at = 9;
+    state_row_encode(&out, &row);
+    uint8_t *own = out.data + out.size - sizeof database;
+    CHECK_BYTES(bytes_of(own, sizeof database), bytes_of(database, sizeof database));
+    CHECK_EQ(state_row_decode(buf_bytes(&out), &row), STATUS_OK);
+    CHECK_EQ(row.databases[0].flushed_empty_at, 9);
+    own[4] = 1;
+    own[24] = 9; /* The flush that removed keys must be earlier. */
+    CHECK_EQ(decode(buf_bytes(&out)), STATUS_CORRUPT);
+    buf_deinit(&out);
+}
+
 /* LEVEL_LOCKS adds the number of lease rows, and the database of FENCEMIN may follow the others. */
 TEST(with_leases)
 {
