@@ -19,6 +19,8 @@
 /* The counts of all parts together stay far below INT64_MAX. */
 #define COUNT_MAX (UINT64_C(1) << 53)
 #define FIRST_SEED UINT64_C(0xc6a4a7935bd1e995)
+/* In a larger filter, each probe waits for memory several times. */
+#define CPU_CACHED_BYTES MIB
 #define ITEMS_AHEAD 16u
 
 /* ---- the header ------------------------------------------------------------------------------ */
@@ -312,7 +314,8 @@ static uint8_t byte_at(struct bloom *b, size_t at, const struct bytes *items, si
 static void count_probes(struct bloom *b, uint64_t probes)
 {
     b->probes += probes;
-    (void)pages_spend(&b->stored.pages, probes * WORK_ITEM);
+    uint64_t each = b->stored.size > CPU_CACHED_BYTES ? WORK_PAGE : WORK_ITEM;
+    (void)pages_spend(&b->stored.pages, probes * each);
 }
 
 static bool has_hashes(struct bloom *b, struct hashes h, const struct bytes *items, size_t count)

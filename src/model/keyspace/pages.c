@@ -272,16 +272,37 @@ static void save_page(struct pages *p, uint32_t number, struct blob *page)
     p->view->ops->put_page(p->view, &name, blob_ref(page));
 }
 
-void pages_save(struct pages *p, const struct object *object)
+/* So many pages are not in the CPU cache. Loading some together lets the waits overlap. */
+static void save_more(struct pages *p)
 {
+    const struct view_ops *ops = p->view->ops;
     const struct omap_node *at = NULL;
     struct omap_item item;
+    struct page_name names[VIEW_WARMED_PAGES];
+    struct blob *pages[VIEW_WARMED_PAGES];
+    for (unsigned count = COUNT_OF(names); count == COUNT_OF(names);) {
+        for (count = 0; count < COUNT_OF(names) && omap_next(p->more, &at, &item); count++) {
+            names[count] = extent_page(&p->extent, get_u32_be(item.key.data));
+            pages[count] = item.value;
+            __builtin_prefetch(item.value);
+        }
+        if (ops->warm_pages != NULL && count == COUNT_OF(names)) {
+            ops->warm_pages(p->view, names);
+        }
+        for (unsigned i = 0; i < count; i++) {
+            ops->put_page(p->view, &names[i], blob_ref(pages[i]));
+        }
+    }
+}
+
+void pages_save(struct pages *p, const struct object *object)
+{
     ensure(p->status == STATUS_OK);
     for (uint32_t i = 0; i < p->few_count; i++) {
         save_page(p, p->few_numbers[i], p->few[i]);
     }
-    while (p->more != NULL && omap_next(p->more, &at, &item)) {
-        save_page(p, get_u32_be(item.key.data), item.value);
+    if (p->more != NULL) {
+        save_more(p);
     }
     struct object saved = *object;
     saved.extent = p->extent;

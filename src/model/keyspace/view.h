@@ -126,6 +126,8 @@ struct interim {
     bool is_deleted; /* The key was deleted then. */
 };
 
+#define VIEW_WARMED_PAGES 16u
+
 struct view_ops {
     enum status (*get)(struct view *v, struct bytes key, struct object *out_object);
     enum status (*range)(struct view *v, uint16_t slot, uint32_t hash, view_range_fn fn, void *ctx);
@@ -142,6 +144,8 @@ struct view_ops {
     /* Commands reach the rest through pages.h. get_page lends a page; put_page takes it over. */
     enum status (*get_page)(struct view *v, const struct page_name *name, struct blob **out_page);
     void (*put_page)(struct view *v, const struct page_name *name, struct blob *page);
+    /* Prepares the CPU cache for puts of these pages. It may be NULL. */
+    void (*warm_pages)(struct view *v, const struct page_name names[VIEW_WARMED_PAGES]);
     void (*damaged)(struct view *v);
     void (*expect_all)(struct view *v, const struct extent *extent);    /* may be NULL */
     bool (*transfer)(struct view *v, struct extent_transfer *transfer); /* may be NULL */

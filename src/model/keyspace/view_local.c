@@ -702,6 +702,7 @@ static const struct view_ops local_ops = {
     .spare = local_spare,
     .get_page = local_get_page,
     .put_page = local_put_page,
+    .warm_pages = local_warm_pages,
     .damaged = local_damaged,
     .know_absent = local_know_absent,
 };

@@ -80,6 +80,7 @@ void bands_change(struct view_local *v,
 enum status local_get_page(struct view *view, const struct page_name *name, struct blob **out_page);
 /* A NULL page deletes the row. */
 void local_put_page(struct view *view, const struct page_name *name, struct blob *page);
+void local_warm_pages(struct view *view, const struct page_name names[VIEW_WARMED_PAGES]);
 void local_spare(struct view *view, const struct extent *extent);
 /* Counts the pages, and adds the chores, when a key's extent changes from `old` to `new`. */
 void local_change_extent(struct view_local *v,

@@ -55,6 +55,21 @@ void local_put_page(struct view *view, const struct page_name *name, struct blob
     store_count_as_one(v->store, ++v->pages_put, v->page_bytes_put);
 }
 
+void local_warm_pages(struct view *view, const struct page_name names[VIEW_WARMED_PAGES])
+{
+    struct view_local *v = local_of(view);
+    struct bytes keys[VIEW_WARMED_PAGES];
+    buf_clear(&v->index_key, SIZE_MAX);
+    for (unsigned i = 0; i < VIEW_WARMED_PAGES; i++) {
+        row_key_append_page(&v->index_key, &v->space, &names[i]);
+    }
+    size_t each = v->index_key.size / VIEW_WARMED_PAGES; /* All keys of pages have one size. */
+    for (unsigned i = 0; i < VIEW_WARMED_PAGES; i++) {
+        keys[i] = bytes_of(v->index_key.data + i * each, each);
+    }
+    (void)store_warm_cpu_cache(v->store, keys, VIEW_WARMED_PAGES);
+}
+
 void view_local_keep_page(struct view_local *v, const struct page_name *name, struct bytes row_key)
 {
     struct blob *old = NULL;
