@@ -3,6 +3,8 @@
 #include "node/node_internal.h"
 
 #define DERIVED_BYTES_MAX (128u * MIB)
+#define WASTED_DOCUMENTS_MIN 4096u
+#define TIDY_AFTER_US (60u * SECOND_US)
 
 static void list_groups(void *owner, struct buf *out)
 {
@@ -22,6 +24,8 @@ enum status node_open_indexes(struct node *node, struct error *error)
         .step_bytes = step > 0 ? step : WORK_STEP,
         .derived_bytes_max =
             step > 0 ? step : MIN(memory_share(node->env, SHARE_INDEXING), DERIVED_BYTES_MAX),
+        .wasted_documents_min = step > 0 ? 1 : WASTED_DOCUMENTS_MIN,
+        .tidy_after_us = step > 0 ? SECOND_US : TIDY_AFTER_US,
         .list_groups = list_groups,
         .owner = node,
     };

@@ -8,8 +8,6 @@
 
 /* A changed key costs a write-back as much as so many further bytes of a document do. */
 #define KEY_DEBT_BYTES 256u
-/* A split or a flush that has not reached all groups of a home is no reason to tidy it. */
-#define TIDY_AFTER_US (60u * SECOND_US)
 #define TURN_MS 1u
 
 /* ---- looking up ------------------------------------------------------------------------------ */
@@ -225,7 +223,7 @@ static void place(struct indexes *ix)
 {
     uint64_t groups = list_groups(ix, &ix->groups);
     if (groups != ix->placed_for) {
-        ix->tidy_us = ix->now_us + TIDY_AFTER_US;
+        ix->tidy_us = ix->now_us + ix->options.tidy_after_us;
     }
     bool tidies = is_time_to_tidy(ix);
     if (ix->must_place || groups != ix->placed_for || tidies) {

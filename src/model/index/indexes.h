@@ -23,6 +23,10 @@ struct indexes_options {
     struct stats *stats;
     uint64_t step_bytes;        /* A step of a build or a check reads and makes about so much. */
     uint64_t derived_bytes_max; /* A write-back keeps about so much of its new rows in memory. */
+    /* The groups that leave a shared home leave their postings. So many are worth a new build. */
+    uint64_t wasted_documents_min;
+    /* That is judged so long after the last change, which must first reach all groups of a home. */
+    uint64_t tidy_after_us;
     /* Appends a struct index_group for each. */
     void (*list_groups)(void *owner, struct buf *out);
     void *owner;

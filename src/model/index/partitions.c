@@ -2,9 +2,6 @@
 #include "base/mem.h"
 #include "model/index/internal.h"
 
-/* The groups that have left a shared home leave their postings. So many are worth a new build. */
-#define WASTED_DOCUMENTS_MIN 4096u
-
 /* ---- rows ------------------------------------------------------------------------------------ */
 
 /* The head of number 0 has the next number. */
@@ -209,13 +206,13 @@ static uint64_t bands_in_use(const struct indexes *ix, const struct keyspace *ho
     return bands;
 }
 
-static bool is_wasteful(const struct partition *p, uint64_t bands)
+static bool is_wasteful(const struct indexes *ix, const struct partition *p, uint64_t bands)
 {
     uint64_t documents[2] = {0};
     for (unsigned band = 0; band < BAND_COUNT; band++) {
         documents[bands >> band & 1] += p->state.documents[band];
     }
-    return documents[0] >= MAX(documents[1], WASTED_DOCUMENTS_MIN);
+    return documents[0] >= MAX(documents[1], ix->options.wasted_documents_min);
 }
 
 /* Returns the newer partition of the same home, if there is one. */
@@ -240,7 +237,8 @@ static void place_index(struct indexes *ix, struct index *index, bool is_wanted,
         if (bands == 0 || p->is_wrong || p->state.is_lost ||
             (successor != NULL && partition_is_built(successor))) {
             drop(ix, p);
-        } else if (tidies && successor == NULL && partition_is_built(p) && is_wasteful(p, bands)) {
+        } else if (tidies && successor == NULL && partition_is_built(p) &&
+                   is_wasteful(ix, p, bands)) {
             reached("index: a wasteful partition is replaced");
             begin(ix, index, &p->home);
         }
