@@ -123,11 +123,11 @@ uint64_t sim_env_log_segment(const struct sim_env *e, bool is_oldest)
  */
 void sim_env_forget_damage(struct sim_env *e)
 {
-    if (e->is_rotten && sim_env_is_running(e) && e->node->scrub.has_own_damage) {
-        sim_env_rebuild(e);
-        return;
-    }
     if (e->is_rotten && sim_env_is_running(e)) {
+        if (e->node->scrub.has_own_damage) {
+            sim_env_rebuild(e);
+            return;
+        }
         e->node->scrub.look_us = UINT64_MAX;
     }
     e->is_rotten = e->has_rotten_rows = false;
