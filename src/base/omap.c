@@ -17,7 +17,7 @@
 /* The hash table is built above this many rows. With fewer, the tree is shallow enough. */
 #define INDEX_ROWS_MIN 16u
 /* If more than 1/REBUILD_PART of the rows are waiting, omap_order rebuilds the whole tree. */
-#define REBUILD_PART 8u
+#define REBUILD_PART 2u
 /* Keys up to this size are compared without a call of memcmp. */
 #define INLINE_COMPARE_BYTES 32u
 /* This exceeds the depth of any tree that build() can produce. */
@@ -349,13 +349,13 @@ static struct omap_node *waiting_with(const struct omap *m, struct bytes prefix)
     return end > 0 && m->lanes[end - 1].number >= first ? m->lanes[end - 1].first : NULL;
 }
 
-bool omap_order_some(struct omap *m, struct bytes prefix, size_t rows_max)
+bool omap_order_some(struct omap *m, struct bytes prefix, size_t *inout_left)
 {
     struct place *places = NULL;
     size_t count = 0;
     size_t capacity = 0;
     struct omap_node *n = waiting_with(m, prefix);
-    for (; n != NULL && count < rows_max; n = waiting_with(m, prefix)) {
+    for (; n != NULL && count < *inout_left; n = waiting_with(m, prefix)) {
         if (count == capacity) {
             capacity = 2 * capacity + 1;
             places = mem_realloc(places, capacity * sizeof places[0]);
@@ -372,12 +372,13 @@ bool omap_order_some(struct omap *m, struct bytes prefix, size_t rows_max)
         }
         mem_free(places);
     }
+    *inout_left -= count;
     return n == NULL;
 }
 
 void omap_order(struct omap *m, struct bytes prefix)
 {
-    (void)omap_order_some(m, prefix, SIZE_MAX);
+    (void)omap_order_some(m, prefix, &(size_t){SIZE_MAX});
 }
 
 /* ---- nodes ----------------------------------------------------------------------------------- */

@@ -175,6 +175,7 @@ struct store {
     uint64_t lent_bytes;     /* of the row cache */
     uint64_t turn_bytes;     /* value bytes put in this turn */
     uint64_t turn_read_us;   /* spent on reads from the page cache in this turn */
+    size_t turn_ordered;     /* rows of the write buffer that fetches have sorted in this turn */
     bool has_cache;          /* The engine may return NOT_CACHED. */
     bool is_starting;        /* Reads may block, as no client is served yet. */
     bool is_judging;         /* Seeks use only `seen`, to test whether a fetch read enough. */

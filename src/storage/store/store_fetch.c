@@ -12,8 +12,12 @@
 #define ROWS_AHEAD_MIN 64u
 #define ROWS_AHEAD_MAX 4096u
 #define ROWS_AHEAD_GROWTH 32u
-/* Sorting a full write buffer at once would stall the loop, so a step takes this many rows. */
-#define ORDERED_ROWS_MAX 8192u
+/*
+ * Sorting a full write buffer at once would stall the loop, so all fetches of a turn share this
+ * many rows. Each may take a few more, so that none waits for the others without end.
+ */
+#define TURN_ORDERED_ROWS 8192u
+#define OWN_ORDERED_ROWS 128u
 
 void store_fetch_add(struct store_fetch *f, struct bytes key)
 {
@@ -176,12 +180,15 @@ static bool order_write_buffer(struct store_fetch *f)
 {
     struct store *s = f->store;
     size_t at = 0;
+    size_t allowed = OWN_ORDERED_ROWS + TURN_ORDERED_ROWS - s->turn_ordered;
+    size_t left = allowed;
     bool is_done = true;
     for (size_t i = 0; i < f->count && is_done; i++) {
         struct bytes name = bytes_of(next_key(f, &at).data, f->same_bytes);
-        is_done = omap_order_some(&s->writing_back, name, ORDERED_ROWS_MAX) &&
-                  omap_order_some(&s->active, name, ORDERED_ROWS_MAX);
+        is_done = omap_order_some(&s->writing_back, name, &left) &&
+                  omap_order_some(&s->active, name, &left);
     }
+    s->turn_ordered = MIN(s->turn_ordered + allowed - left, TURN_ORDERED_ROWS);
     return is_done;
 }
 

@@ -253,7 +253,7 @@ void store_lend_cache(struct store *s, uint64_t bytes)
 /* Releases the rows that callers could borrow during this turn. */
 static void end_turn(struct store *s)
 {
-    s->turn_bytes = s->turn_read_us = 0;
+    s->turn_bytes = s->turn_read_us = s->turn_ordered = 0;
     store_seen_destroy_all(&s->seen);
     omap_deinit(&s->pinned);
     if (!s->is_writing_back) {

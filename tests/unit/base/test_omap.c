@@ -304,7 +304,7 @@ TEST(waiting_rows_are_ordered_in_steps)
         put_u32_be(key, i * 7 % 2000);
         omap_put_later(&m, bytes_of(key, sizeof key), NULL);
     }
-    while (!omap_order_some(&m, (struct bytes){0}, 100)) {
+    while (!omap_order_some(&m, (struct bytes){0}, &(size_t){100})) {
         steps++;
     }
     CHECK_EQ(steps, 20u);

@@ -351,6 +351,39 @@ TEST(seek_behind_many_deleted_rows_takes_few_rounds)
     world_deinit(&w);
 }
 
+/* A command for all keys makes each group seek at once. */
+TEST(the_seeks_of_a_turn_share_the_rows_that_they_sort)
+{
+    struct world w;
+    struct reader readers[4];
+    char key[16];
+    world_init(&w);
+    put(&w, "stored", 1);
+    write_back_all(&w);
+    for (unsigned i = 0; i < 8000 * COUNT_OF(readers); i++) {
+        (void)snprintf(key, sizeof key, "group-%u:%u", i / 8000, i);
+        put(&w, key, 1);
+    }
+    for (unsigned i = 0; i < COUNT_OF(readers); i++) {
+        (void)snprintf(key, sizeof key, "group-%u:", i);
+        readers[i] =
+            (struct reader){.fetch = {.done = reader_done, .is_seek = true, .same_bytes = 8},
+                            .w = &w};
+        store_fetch_add(&readers[i].fetch, bytes_of_text(key));
+        store_fetch_start(&w.store, &readers[i].fetch);
+    }
+    for (unsigned i = 0; i < COUNT_OF(readers); i++) {
+        CHECK(fake_env_run(&w.env));
+    }
+    CHECK(w.store.active.waiting_count > 20000);
+    fake_env_run_all(&w.env);
+    CHECK_EQ(w.store.active.waiting_count, 0u);
+    for (unsigned i = 0; i < COUNT_OF(readers); i++) {
+        store_fetch_deinit(&readers[i].fetch);
+    }
+    world_deinit(&w);
+}
+
 /* However many were deleted, neither the loop nor a worker passes over more than asked for. */
 TEST(steps_through_deleted_rows_are_short)
 {
