@@ -11,7 +11,6 @@ struct script_solo {
     struct script_job *job;
     struct task *task;
     uint64_t flushes;
-    uint32_t epoch; /* of database 0, under which its rows are kept */
     unsigned level;
     bool has_overlay;
     enum script_verdict verdict;
@@ -60,25 +59,13 @@ void script_solo_cancel(struct script_job *job)
     }
 }
 
-static bool uses_database_0(const struct script_job *job)
-{
-    struct bytes keys = buf_bytes(&job->keys);
-    for (struct txn_key k; txn_key_take(&keys, &k) == STATUS_OK;) {
-        if (k.database == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /*
  * A flush drops rows without handing them over, and an overlay hides them. A new level may change
  * what commands do.
  */
 static bool is_outdated(const struct shard *s, const struct script_solo *solo)
 {
-    bool has_lost_rows = solo->epoch != s->state.databases[0].epoch && uses_database_0(solo->job);
-    return has_lost_rows || solo->flushes != count_flushes(s) || solo->level != s->state.level ||
+    return solo->flushes != count_flushes(s) || solo->level != s->state.level ||
            solo->has_overlay != overlay_is_visible(&s->state.overlay) ||
            s->raise.proposal > s->proposals.applied;
 }
@@ -113,7 +100,6 @@ void script_solo_start(struct shard *s, struct script_job *job)
     script_batch_begin(&solo->batch);
     solo->job = job;
     solo->flushes = count_flushes(s);
-    solo->epoch = s->state.databases[0].epoch;
     solo->level = s->state.level;
     solo->has_overlay = overlay_is_visible(&s->state.overlay);
     solo->task = task_create(s, &options);
