@@ -62,8 +62,7 @@ void omap_put_later(struct omap *m, struct bytes key, struct blob *value);
  * omap_put_later. An empty prefix covers all rows.
  */
 void omap_order(struct omap *m, struct bytes prefix);
-/* Does that for at most *inout_left waiting rows, and subtracts them. Returns true if that was all.
- */
+/* Does that for at most *inout_left rows, and subtracts them. Returns true if no others wait. */
 bool omap_order_some(struct omap *m, struct bytes prefix, size_t *inout_left);
 /*
  * Returns a sorted array of all m->count items, including waiting rows; the caller frees it with

@@ -76,7 +76,7 @@ struct view;
 struct view_counts {
     uint64_t keys;
     uint64_t expiring; /* keys that have an expiry, or a field with one */
-    /* This is the operation counter at that time. Only view_count of a group's own view sets it. */
+    /* The operation counter at the last flush. Only view_count of a group's own view sets it. */
     uint64_t last_flush;
 };
 
@@ -126,6 +126,7 @@ struct interim {
     bool is_deleted; /* The key was deleted then. */
 };
 
+/* So many loads from memory can overlap. */
 #define VIEW_WARMED_PAGES 16u
 
 struct view_ops {
