@@ -272,27 +272,32 @@ static void save_page(struct pages *p, uint32_t number, struct blob *page)
     p->view->ops->put_page(p->view, &name, blob_ref(page));
 }
 
+struct page_batch {
+    struct page_name names[VIEW_WARMED_PAGES];
+    struct blob *pages[VIEW_WARMED_PAGES];
+    unsigned count;
+};
+
 /* So many pages are not in the CPU cache. Loading some together lets the waits overlap. */
 static void save_more(struct pages *p)
 {
     const struct view_ops *ops = p->view->ops;
     const struct omap_node *at = NULL;
     struct omap_item item;
-    struct page_name names[VIEW_WARMED_PAGES];
-    struct blob *pages[VIEW_WARMED_PAGES];
-    for (unsigned count = COUNT_OF(names); count == COUNT_OF(names);) {
-        for (count = 0; count < COUNT_OF(names) && omap_next(p->more, &at, &item); count++) {
-            names[count] = extent_page(&p->extent, get_u32_be(item.key.data));
-            pages[count] = item.value;
+    struct page_batch b;
+    do {
+        for (b.count = 0; b.count < VIEW_WARMED_PAGES && omap_next(p->more, &at, &item);) {
+            b.names[b.count] = extent_page(&p->extent, get_u32_be(item.key.data));
+            b.pages[b.count++] = item.value;
             __builtin_prefetch(item.value);
         }
-        if (ops->warm_pages != NULL && count == COUNT_OF(names)) {
-            ops->warm_pages(p->view, names);
+        if (ops->warm_pages != NULL && b.count == VIEW_WARMED_PAGES) {
+            ops->warm_pages(p->view, b.names);
         }
-        for (unsigned i = 0; i < count; i++) {
-            ops->put_page(p->view, &names[i], blob_ref(pages[i]));
+        for (unsigned i = 0; i < b.count; i++) {
+            ops->put_page(p->view, &b.names[i], blob_ref(b.pages[i]));
         }
-    }
+    } while (b.count == VIEW_WARMED_PAGES);
 }
 
 void pages_save(struct pages *p, const struct object *object)
