@@ -306,10 +306,11 @@ struct cluster {
     uint64_t started_ms; /* cluster_now_ms at cluster_start */
     uint64_t report_ticks;
     uint32_t indexes_lacking; /* The node sets how many thousandths of its indexes are not built. */
-    bool is_behind_barrier;   /* One of its replicas is, and the others have been told. */
-    uint64_t pace_told_us;    /* cluster_lead_pace_us at the last status broadcast */
-    uint64_t floor_due_us;    /* when writes stop waiting for LEVEL_TERM_FLOOR; 0 until one waits */
-    uint64_t settles_us;      /* when `service` becomes SETTLED */
+    bool have_indexes_met_damage; /* The node sets this too. */
+    bool is_behind_barrier;       /* One of its replicas is, and the others have been told. */
+    uint64_t pace_told_us;        /* cluster_lead_pace_us at the last status broadcast */
+    uint64_t floor_due_us; /* when writes stop waiting for LEVEL_TERM_FLOOR; 0 until one waits */
+    uint64_t settles_us;   /* when `service` becomes SETTLED */
     char damage_hint[NODE_HINT_BYTES];
     uint32_t remote_ms;    /* For so long another node has been better placed for clients. */
     uint32_t group_count;  /* slots->group_count + 1; 0 before cluster_open */

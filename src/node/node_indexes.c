@@ -58,6 +58,7 @@ void node_indexes_flush(struct node *node)
         indexes_flush(node->indexes,
                       disk_has_spare(&node->disk) && node->cluster.state == NODE_STATE_RUNNING);
         node->cluster.indexes_lacking = 1000 - indexes_built_per_mille(node->indexes);
+        node->cluster.have_indexes_met_damage = indexes_have_met_damage(node->indexes);
     } else {
         node->cluster.indexes_lacking = 0;
     }

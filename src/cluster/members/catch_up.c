@@ -52,7 +52,8 @@ bool cluster_has_caught_up(const struct cluster *c)
             return false;
         }
     }
-    return c->indexes_lacking == 0 || !disk_has_spare(c->disk); /* A build waits for room. */
+    /* A build may wait for room, or for the node's rebuild. */
+    return c->indexes_lacking == 0 || !disk_has_spare(c->disk) || c->have_indexes_met_damage;
 }
 
 static bool keeps_up(const struct cluster *c, uint32_t number)

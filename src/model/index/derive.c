@@ -173,8 +173,15 @@ static void derive_partition(struct deriving *d, struct partition *p)
     d->maker.number = p->number;
     d->reader.home = p->home;
     uint64_t step_bytes = d->ix->options.step_bytes;
-    if (p->next.built_to < PLACE_END && d->ix->builds_now && d->built_bytes < step_bytes) {
+    if (p->next.built_to < PLACE_END && d->ix->builds_now && d->built_bytes < step_bytes &&
+        d->reader.status == STATUS_OK) {
         build(d, step_bytes);
+        /* A build goes on after a start, so a halt for the damage would repeat without end. */
+        if (d->reader.status != STATUS_OK) {
+            d->reader.status = STATUS_OK;
+            p->next.is_lost = p->has_met_damage = true;
+            return;
+        }
     }
     take_changes(d);
 }

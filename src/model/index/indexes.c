@@ -266,7 +266,8 @@ static void take_result(struct indexes *ix, const struct index *index, struct pa
     p->state = p->next;
     p->is_changed = false;
     vectors_written_back(ix, p);
-    if (p->state.is_lost) {
+    ix->cannot_build |= p->has_met_damage;
+    if (p->state.is_lost && !p->has_met_damage) {
         env_log(ix->options.env,
                 ENV_LEVEL_WARNING,
                 "index_rebuilt id=%" PRIx64
@@ -301,7 +302,7 @@ static void on_timer(struct env_timer *timer)
 void indexes_flush(struct indexes *ix, bool may_build)
 {
     struct store *store = ix->options.store;
-    ix->may_build = may_build;
+    ix->may_build = may_build && !ix->cannot_build;
     if (!indexes_are_any(ix) || ix->is_stopped) {
         return;
     }
@@ -310,7 +311,7 @@ void indexes_flush(struct indexes *ix, bool may_build)
         jobs_give_up_waiting(ix);
         return;
     }
-    bool is_wanted = ix->must_place || (ix->is_building && may_build) || is_time_to_tidy(ix) ||
+    bool is_wanted = ix->must_place || (ix->is_building && ix->may_build) || is_time_to_tidy(ix) ||
                      list_groups(ix, &ix->scratch) != ix->placed_for;
     if (is_wanted) {
         store_write_back_soon(store);

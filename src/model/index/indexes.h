@@ -117,7 +117,7 @@ struct index_job *indexes_ask(struct indexes *ix, const struct index_question *q
 void index_job_cancel(struct index_job *job);
 /* Compares all indexes with the keys of a group, in the background, and builds wrong ones anew. */
 void indexes_check(struct indexes *ix, const struct keyspace *home);
-/* Returns true if such a check could not read the rows of an index. */
+/* Returns true if such a check could not read the rows of an index, or a build the keys. */
 bool indexes_have_met_damage(const struct indexes *ix);
 
 #endif

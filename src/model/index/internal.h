@@ -41,6 +41,7 @@ struct partition {
     /* The worker of a write-back owns these. */
     struct partition_state next;
     bool is_changed;
+    bool has_met_damage; /* Its build could not read the keys. */
     uint64_t changed_blocks[BLOCK_COUNT / 64];
 };
 
@@ -69,6 +70,7 @@ struct indexes {
     uint64_t now_us; /* of the last turn, as the last write-back may come when there is no clock */
     bool has_labels; /* The catalog has the built-in index, which no definition removes. */
     bool has_met_damage; /* A check could not read a partition. */
+    bool cannot_build;   /* A build could not read the keys, so none is tried until a restart. */
     bool must_place;
     bool may_build;
     bool is_building;

@@ -304,7 +304,7 @@ void indexes_check(struct indexes *ix, const struct keyspace *home)
 
 bool indexes_have_met_damage(const struct indexes *ix)
 {
-    return ix->has_met_damage;
+    return ix->has_met_damage || ix->cannot_build;
 }
 
 void jobs_stop(struct indexes *ix)

@@ -72,8 +72,13 @@ def added(name, value):
     return {name[:-2] + b"x\0\0": value}
 
 
-def filled(count, groups, more=(), value=lambda: b"right"):
+def filled(count, groups, more=(), value=lambda: b"right", prefixes=()):
+    """Each prefix has an index. They come first, so that no node is still building afterwards."""
     cluster = Members(count, groups, more).start()
+    for name, prefix in zip("ijk", prefixes):
+        reply = cluster.nodes[0].call("FT.CREATE", name, "PREFIX", 1, prefix, "SCHEMA", "g", "TAG")
+        check_eq(reply, "OK", "FT.CREATE")
+        wait_built(cluster.nodes[0], name)
     with cluster.nodes[0].client() as client:
         client.pipeline([("SET", f"key:{i}", value()) for i in range(KEYS)])
     cluster.nodes[0].verb("verify")  # After this every replica has applied all keys.
@@ -140,26 +145,26 @@ def damage(cluster, node):
     cluster.wait_healthy()
 
 
-def damaged(count):
-    cluster = filled(count, 1, value=lambda: random.randbytes(1000))
-    check_eq(cluster.nodes[0].call("FT.CREATE", "i", "SCHEMA", "g", "TAG"), "OK", "FT.CREATE")
-    wait_built(cluster.nodes[0], "i")  # The check of an index reads the damaged keys too.
+def damaged(count, prefixes=("",)):
+    """The check of an index reads the damaged keys too."""
+    cluster = filled(count, 1, value=lambda: random.randbytes(1000), prefixes=prefixes)
     damage(cluster, cluster.nodes[-1])
     return cluster
 
 
 def with_damaged_head(count):
-    """The start has just read that block. A long prefix gives the head a block of its own."""
-    cluster = filled(count, 1)
+    """The start has just read that block. A long prefix ends the block of a head, so the middle one
+    of three has a block that no group's read meets."""
+    prefixes = [random.randbytes(8000) for _ in range(3)]
+    cluster = filled(count, 1, prefixes=prefixes)
     node = cluster.nodes[-1]
-    prefix = random.randbytes(8000)
-    check_eq(node.call("FT.CREATE", "i", "PREFIX", 1, prefix, "SCHEMA", "g", "TAG"), "OK", "index")
-    wait_built(node, "i")
     node.stop()
     node.start()
     cluster.wait_healthy()
-    table = [table for table in tables(node) if prefix[4000:4016] in table.read_bytes()][-1]
-    flip(table, [table.read_bytes().rindex(prefix[4000:4016])])
+    marks = [prefix[4000:4016] for prefix in prefixes]
+    table = [table for table in tables(node) if marks[-1] in table.read_bytes()][-1]
+    places = sorted(table.read_bytes().rindex(m) for m in marks if m in table.read_bytes())
+    flip(table, [places[len(places) // 2]])
     for each in cluster.nodes:
         each.call("DOUGONG", "VERIFY")
     return cluster
@@ -172,6 +177,24 @@ def test_a_scrub_meets_damage_in_the_head_of_an_index():
     (alone,) = with_damaged_head(1).nodes
     wait_until(lambda: "store-damaged" in findings(alone), SETTLE_SECONDS, "the finding")
     check_eq(alone.call("GET", "key:7"), b"right", "a key of the only copy")
+
+
+def test_the_build_of_an_index_meets_damage():
+    def with_index(count):
+        cluster = damaged(count, prefixes=())
+        check_eq(cluster.nodes[0].call("FT.CREATE", "i", "SCHEMA", "g", "TAG"), "OK", "FT.CREATE")
+        return cluster
+
+    cluster = with_index(3)
+    cluster.nodes[-1].wait_said("rebuild data=")
+    cluster.wait_healthy()
+    wait_built(cluster.nodes[-1], "i")
+    (alone,) = with_index(1).nodes
+    wait_until(lambda: "store-damaged" in findings(alone), SETTLE_SECONDS, "the finding")
+    alone.stop()
+    alone.start()
+    check_eq(alone.call("FT.DROPINDEX", "i"), "OK", "FT.DROPINDEX at the only copy")
+    check_eq(alone.call("SET", "new", 1), "OK", "a write")
 
 
 def test_damage_does_not_halt_the_only_copy():
