@@ -87,26 +87,10 @@ def die_with_parent():
     _libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
 
 
-# Each comes once before any comes again: who was given one may not listen there yet.
-_ports = itertools.cycle(random.SystemRandom().sample(PORTS, len(PORTS)))
-
-
-def free_port():
-    """Its peer port is free too, as even a node that is alone listens there."""
-    for port in itertools.islice(_ports, len(PORTS)):
-        with socket.socket() as probe, socket.socket() as peer_probe:
-            try:
-                probe.bind(("127.0.0.1", port))
-                peer_probe.bind(("127.0.0.1", port + PEER_DISTANCE))
-                return port
-            except OSError:
-                continue
-    raise RuntimeError("no free port found")
-
-
-def is_free(port):
+def is_free(port, may_linger=True):
+    """`may_linger` counts a port as free that only has connections in TIME_WAIT."""
     with socket.socket() as probe:
-        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)  # TIME_WAIT is free
+        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, may_linger)
         try:
             probe.bind(("127.0.0.1", port))
             return True
@@ -114,14 +98,27 @@ def is_free(port):
             return False
 
 
-def free_ports(count):
+# Ports are handed out in order from a random start, so each comes once before any comes again.
+# That a port is free is not enough: who was given it may not listen there yet.
+_ports = itertools.islice(itertools.cycle(PORTS), random.SystemRandom().randrange(len(PORTS)), None)
+
+
+def free_ports(count, may_linger=True):
     """The first of so many free ports in a row, whose peer ports are free too."""
-    for _ in range(100):
-        first = random.SystemRandom().choice(PORTS[:-count])
-        wanted = [first + i + d for i in range(count) for d in (0, PEER_DISTANCE)]
-        if all(is_free(port) for port in wanted):
-            return first
-    raise RuntimeError("no free ports found")
+    in_a_row = 0
+    for port in itertools.islice(_ports, len(PORTS) + count):
+        if is_free(port, may_linger) and is_free(port + PEER_DISTANCE, may_linger):
+            in_a_row = 1 if port == PORTS[0] else in_a_row + 1
+        else:
+            in_a_row = 0
+        if in_a_row == count:
+            return port - count + 1
+    raise RuntimeError(f"found no {count} free ports in a row")
+
+
+def free_port():
+    """Its peer port is free too, as even a node that is alone listens there."""
+    return free_ports(1, may_linger=False)
 
 
 class Skipped(Exception):

@@ -21,6 +21,7 @@ from lib import (
     check,
     check_eq,
     free_port,
+    free_ports,
     long,
     paused,
     run,
@@ -29,6 +30,7 @@ from lib import (
 )
 from members import Facts, Members, check_says
 from monitoring.test_doctor import OF_STARVATION, WAIT_SECONDS, await_finding, by_verb
+from siblings import PORT_STEP
 
 WATCHDOG_SECONDS = 400
 HOST = "127.0.0.1"
@@ -77,6 +79,7 @@ def fill_up(node: Server) -> list[Client]:
 
 def test_siblings_at_maxclients() -> None:
     node = Server(node_options=["--nodes", "2", "--maxclients", "20", "--requirepass", "secret"])
+    node.port = free_ports(PORT_STEP + 1)
     node.password = "secret"
     node.start()
     clients: list[Client] = []

@@ -12,6 +12,7 @@ from certificates import TlsClient
 from every_port import PortsNode, scrape
 from lib import Client, Server, check, check_eq, free_ports, long, run
 from logins import CLOSED, EVERYTHING, check_error, hear, log_in, ok, say, tell
+from siblings import PORT_STEP
 
 AT_ONCE = 10
 WAITING_MAX = 256
@@ -84,7 +85,7 @@ def test_a_crowd_of_guessers_shuts_nobody_out() -> None:
 @long("src/node/node_users.c")
 def test_siblings_share_the_rate() -> None:
     server = Server(node_options=["--nodes", "2"])
-    server.port = free_ports(2)
+    server.port = free_ports(PORT_STEP + 1)
     guesser = server.start().client()
     start = time.monotonic()
     guesser.pipeline([("AUTH", "nobody", n) for n in range(AT_ONCE + 2)])
