@@ -113,15 +113,18 @@ def test_a_lagging_survivor_lacks_what_was_announced():
     check(token(survivor, "bob") > before, "the token rises")
 
 
-@long(*SOURCES, "src/gateway/search/catalog.c")
-def test_a_flush_takes_an_index_whose_flush_was_lost():
+def flush_after_a_lost_flush(is_empty):
     """The metadata group keeps its majority, and the group of the first slot forgets one flush."""
     cluster = Members(5, groups=16).start()
     cluster.wait_planned()
     voters = cluster.nodes[0].table("GROUPS")[1]["voting"]
     survivor, *lost = (cluster.nodes[number - 1] for number in voters)
+    if is_empty:
+        check_eq(survivor.call("FLUSHALL"), "OK", "the flush that is kept")
+    keys = survivor.call("DBSIZE")
+    check_eq(keys == 0, is_empty, "whether the database is empty")
     survivor.kill()
-    cluster.wait_ready(cluster.living())
+    wait_until(lambda: lost[0].call("DBSIZE") == keys, SETTLE_SECONDS, "every group answers")
     check_eq(lost[0].call("FLUSHALL"), "OK", "the flush that gets lost")
     check_eq(lost[0].call("FT.CREATE", "i", "SCHEMA", "g", "TAG"), "OK", "FT.CREATE")
     for node in lost:
@@ -131,6 +134,16 @@ def test_a_flush_takes_an_index_whose_flush_was_lost():
     check_eq(survivor.call("FT._LIST"), [b"i"], "the indexes after the recovery")
     check_eq(survivor.call("FLUSHALL"), "OK", "the next flush")
     check_eq(survivor.call("FT._LIST"), [], "the indexes after that")
+
+
+@long(*SOURCES, "src/gateway/search/catalog.c")
+def test_a_flush_takes_an_index_whose_flush_was_lost():
+    flush_after_a_lost_flush(is_empty=False)
+
+
+@long(*SOURCES, "src/model/keyspace/view_local.c")
+def test_so_does_a_flush_that_finds_no_key():
+    flush_after_a_lost_flush(is_empty=True)
 
 
 @long(*SOURCES)
