@@ -58,6 +58,19 @@ static enum admission wait_briefly(struct session *session)
     return ADMISSION_WAITS;
 }
 
+/*
+ * Returns the time from which all nodes are expected to name the same master of the slot. During an
+ * election they may not: each keeps the master that it had, which after a hang is the node itself.
+ */
+static uint64_t agreed_us(const struct topology *t, uint16_t slot)
+{
+    const struct topology_part *part = topology_part_of(t, slot);
+    uint64_t changed_us = MAX(t->by_slot[slot].changed_us, t->woke_us);
+    bool may_be_electing = !t->is_spread && !part->is_first_choice;
+    uint64_t pause_us = may_be_electing ? TOPOLOGY_SETTLED_US : TOPOLOGY_OVERLAP_US;
+    return MAX(changed_us, part->since_us) + pause_us + t->news_us;
+}
+
 /* While the slot is still announced the client may be ahead of this node, and is evicted later. */
 static enum admission redirect_subscriber(struct session *session,
                                           const struct txn_command *c,
@@ -77,8 +90,7 @@ static enum admission redirect_subscriber(struct session *session,
     }
     /* Such a client never unsubscribes, so the other master must have let go of it first. */
     bool needs_close = cluster_mode_has_habit(client, HABIT_NEEDS_CLOSE);
-    uint64_t changed_us = MAX(t->by_slot[slot].changed_us, t->woke_us);
-    if (needs_close && t->now_us < changed_us + TOPOLOGY_OVERLAP_US + t->news_us) {
+    if (needs_close && t->now_us < agreed_us(t, slot)) {
         return wait_briefly(session);
     }
     bool is_astray = follows_slots(client) || (topology_is_former(t, slot) && t->why_down == NULL);

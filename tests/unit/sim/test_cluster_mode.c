@@ -105,6 +105,30 @@ TEST(a_connection_from_before_a_hang_can_subscribe_after_it)
     testbed_destroy(t);
 }
 
+/* It wakes up as the stand-in for all others, and stays that until it hears of a leader. */
+TEST(a_woken_node_takes_no_subscriber_that_another_master_keeps)
+{
+    struct testbed *t = start(4);
+    unsigned woken = master_of_a(t);
+    const struct pubsub *pubsub = t->machines[woken].node->pubsub;
+    sim_env_pause(&t->machines[woken], 4 * SECOND_US);
+    for (unsigned i = 1; i < NODES; i++) {
+        sim_network_cut(&t->network, (woken + i) % NODES, woken);
+    }
+    testbed_run_for(t, 4 * SECOND_US + 100 * MS_US);
+    struct testbed_client c;
+    testbed_connect(t, &c, woken, SIM_PORT_CLUSTER);
+    testbed_await(&c);
+    call(&c, "CLIENT SETINFO LIB-NAME ioredis");
+    testbed_add(&c, bytes_of_text("SSUBSCRIBE a"));
+    testbed_flush(&c);
+    testbed_run_for(t, TOPOLOGY_OVERLAP_US + 200 * MS_US);
+    CHECK(slot_set_has(&view_of(t, woken)->own, slot_of_key(bytes_of_text("a"))));
+    CHECK_EQ(pubsub_topic_count(pubsub, TOPIC_SHARD_CHANNEL), 0u);
+    testbed_hang_up(&c);
+    testbed_destroy(t);
+}
+
 TEST(moved_under_an_earlier_map_does_not_expose_a_slow_pipeline)
 {
     struct testbed *t = start(1);
