@@ -14,10 +14,13 @@
 
 /* Linux adds to this clock of the calling thread at each timer tick that finds it running. */
 #define CLOCK_THREAD_TICKS ((clockid_t)-4)
+/* This one has only the ticks that find it outside the kernel. */
+#define CLOCK_THREAD_USER_TICKS ((clockid_t)-3)
 
 struct longest {
     int64_t turn_ns;
     int64_t delay_ns; /* The loop was due for so long, and did not run. */
+    int64_t user_ns;  /* the most time of a turn outside the kernel */
 };
 
 int epoll_wait(int fd, struct epoll_event *events, int count, int timeout)
@@ -58,8 +61,10 @@ static void end_turn(int timeout_ms)
 {
     static _Thread_local volatile struct longest *longest;
     static _Thread_local int64_t cpu_before_ns;
+    static _Thread_local int64_t user_before_ns;
     static _Thread_local int64_t due_ns;
     int64_t cpu_ns = read_ns(CLOCK_THREAD_CPUTIME_ID);
+    int64_t user_ns = read_ns(CLOCK_THREAD_USER_TICKS);
     int64_t now_ns = read_ns(CLOCK_MONOTONIC);
     int64_t turn_ns = without_stalls(cpu_ns - cpu_before_ns);
     if (longest == NULL) {
@@ -68,7 +73,9 @@ static void end_turn(int timeout_ms)
     } else {
         keep_most(&longest->turn_ns, turn_ns);
         keep_most(&longest->delay_ns, now_ns - due_ns - turn_ns);
+        keep_most(&longest->user_ns, user_ns - user_before_ns);
     }
+    user_before_ns = user_ns;
     cpu_before_ns = cpu_ns;
     due_ns = now_ns + (int64_t)(timeout_ms >= 0 ? timeout_ms : INT32_MAX) * 1000000;
 }

@@ -18,10 +18,13 @@ BULK = b"$20\r\n%020d\r\n"  # an element as it is sent
 TURN_MS_MAX = 50
 LOADED_TURN_MS_MAX = 150  # This is half an election timeout, for turns that serve many clients.
 DELAY_MS_MAX = 30
-LONGEST = struct.Struct("qq")
+LONGEST = struct.Struct("qqq")
 # The bounds on turns are for a machine that touches so much new memory in so much CPU time.
 REFERENCE_BYTES = 16 << 20
 REFERENCE_SECONDS = 0.01
+# The search for memory that the host has taken back goes through at most so much.
+COLD_SEARCH_BYTES = 2 << 30
+COLD_SLOWNESS_MAX = 3.0
 IDLE_SECONDS = 0.3
 WAIT_SECONDS = 60
 
@@ -42,6 +45,25 @@ def slowness() -> float:
         before = time.thread_time()
         memory[::4096] = bytes(REFERENCE_BYTES // 4096)
         return max(1.0, (time.thread_time() - before) / REFERENCE_SECONDS)
+
+
+def cold_slowness() -> float:
+    """Returns the slowness of huge pages that have been free for a while, up to a limit.
+
+    Some hosts take those back, and the next touch costs fifty times as much. Small pages are
+    spared, so slowness() does not see this. Nodes keep large values in huge pages.
+    """
+    most = 1.0
+    with mmap.mmap(-1, COLD_SEARCH_BYTES, flags=mmap.MAP_PRIVATE) as memory:
+        with contextlib.suppress(OSError):
+            memory.madvise(mmap.MADV_HUGEPAGE)
+        for at in range(0, COLD_SEARCH_BYTES, REFERENCE_BYTES):
+            before = time.thread_time()
+            memory[at : at + REFERENCE_BYTES : 4096] = bytes(REFERENCE_BYTES // 4096)
+            most = max(most, (time.thread_time() - before) / REFERENCE_SECONDS)
+            if most >= COLD_SLOWNESS_MAX:
+                return COLD_SLOWNESS_MAX
+    return most
 
 
 class TimedCluster(Cluster):
@@ -114,11 +136,15 @@ class TimedCluster(Cluster):
         self.settle()
         elections = self.elections() - elections
         longest = [LONGEST.unpack(record.read_bytes()) for record in self.records]
-        turns, delay_ms = [ns / 1e6 for ns, _ in longest], max(ns for _, ns in longest) / 1e6
+        turns, delays, in_user = ([ns / 1e6 for ns in column] for column in zip(*longest))
+        delay_ms, user_ms = max(delays), max(in_user)
         slow = max(slow, slowness())
+        if user_ms <= most_ms * slow < max(turns):
+            slow = max(slow, cold_slowness())  # It excuses only time in the kernel.
         found = (
             f"{what}: longest turns {', '.join(f'{ms:.0f}' for ms in turns)} ms, "
-            f"{max(0, elections)} elections (slowness {slow:.1f}, delay {delay_ms:.0f} ms)"
+            f"{max(0, elections)} elections (slowness {slow:.1f}, delay {delay_ms:.0f} ms, "
+            f"outside the kernel {user_ms:.0f} ms)"
         )
         print(f"    {found}")
         check(all(0 < ms <= most_ms * slow for ms in turns), found)
