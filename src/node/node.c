@@ -286,6 +286,13 @@ static uint64_t memory_of(void *owner, uint32_t number)
     return node->cluster.facts[number - 1].memory_bytes;
 }
 
+/* Only connections count: a reply that is arriving must not be the reason to discard itself. */
+static bool lacks_reply_memory(void *owner)
+{
+    const struct node *node = owner;
+    return memory_is_small(node->env) && node->server.memory > server_memory_max(&node->server);
+}
+
 static uint32_t start_closed(void *owner, uint32_t number)
 {
     const struct node *node = owner;
@@ -304,6 +311,7 @@ static void create_router(struct node *node)
         .wrote = node_notify_write,
         .start_closed = start_closed,
         .memory_of = memory_of,
+        .lacks_reply_memory = lacks_reply_memory,
         .owner = node,
     };
     node->router = router_create(node->env, node->peers, &node->stats, &options);

@@ -221,12 +221,27 @@ static bool is_replaced(const struct router *r, const struct router_batch *b)
     return leader != 0 && leader != b->target;
 }
 
+/* A pause stops no read that is under way, and each connection may have some (MEM-3). */
+static bool lacks_room(const struct router_subrequest *t)
+{
+    const struct router_options *o = &t->router->options;
+    return router_reads_keys(t) && t->request->subrequest->next_part == NULL &&
+           t->request->pipeline->is_paused && o->lacks_reply_memory != NULL &&
+           o->lacks_reply_memory(o->owner);
+}
+
 /*
- * A read that needs other groups returns to its pipeline, as one does that is beyond the turn's
- * budget. So the reads behind it run again, after its owner has taken it over.
+ * A read returns to its pipeline, as one does that is beyond the turn's budget, if its reply finds
+ * no room or it needs other groups. So the reads behind it run again, after the pause or after its
+ * owner has taken it over.
  */
 static inline enum shard_verdict revise(struct router_subrequest *t, enum shard_verdict verdict)
 {
+    if (t->reply.size >= ROUTER_LARGE_BYTES && verdict == SHARD_DONE && lacks_room(t)) {
+        reached("router: a large reply finds no room");
+        buf_clear(&t->reply, 0);
+        return SHARD_FULL;
+    }
     if (!t->request->command->follows_links || verdict != SHARD_DONE ||
         !command_asks_for_gateway(t->request->command, buf_bytes(&t->reply))) {
         return verdict;

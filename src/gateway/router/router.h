@@ -50,6 +50,8 @@ struct router_options {
     uint32_t (*start_closed)(void *owner, uint32_t node);
     /* Returns the env.memory.bytes of another node, or 0. It may be NULL. */
     uint64_t (*memory_of)(void *owner, uint32_t node);
+    /* Returns true while unread replies leave no room for a large one (MEM-3). It may be NULL. */
+    bool (*lacks_reply_memory)(void *owner);
     void *owner;
 };
 

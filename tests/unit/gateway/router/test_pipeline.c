@@ -1,4 +1,5 @@
 /* Order of one connection, runs, the window of sequences, giving up. */
+#include "gateway/router/internal.h"
 #include "router_world.h"
 
 TEST(groups_of_keys)
@@ -327,6 +328,47 @@ TEST(pause_keeps_reads)
     CHECK_EVENTS(&w, "done get b: $1 1\nto 2: t1 g2 get c\n");
     done(&w, 2, 1, 0, "$-1\r\n");
     ask_end(a, 5);
+    world_stop(&w);
+}
+
+static bool is_set(void *owner)
+{
+    return *(const bool *)owner;
+}
+
+/* The reply behind it goes too, or that read would seem to have run before the first. */
+TEST(large_reply_without_room_is_read_again_after_the_pause)
+{
+    struct world w;
+    struct ask a[2] = {0};
+    bool lacks_memory = true;
+    struct buf text = buf_empty(BUF_UNBOUNDED);
+    buf_printf(&text, "$%u\r\n%*s\r\n", ROUTER_LARGE_BYTES, (int)ROUTER_LARGE_BYTES, "");
+    buf_append_u8(&text, 0);
+    const char *large = (const char *)text.data;
+    world_start(&w);
+    w.router->options.lacks_reply_memory = is_set;
+    w.router->options.owner = &lacks_memory;
+    submit(&w, &a[0], 0, "get c");
+    submit(&w, &a[1], 0, "get g");
+    turn(&w);
+    router_pipeline_pause(w.router, &w.pipelines[0], true);
+    done(&w, 2, 1, 0, large);
+    done(&w, 2, 1, 1, "$-1\r\n");
+    fake_env_forget(&w.env);
+    turn(&w);
+    CHECK_EVENTS(&w, "");
+    CHECK(w.answered == 0 && router_memory(w.router) < ROUTER_LARGE_BYTES);
+    lacks_memory = false;
+    router_pipeline_pause(w.router, &w.pipelines[0], false);
+    turn(&w);
+    CHECK_EVENTS(&w, "to 2: t2 g2 get c, get g\n");
+    router_pipeline_pause(w.router, &w.pipelines[0], true);
+    done(&w, 2, 2, 0, large);
+    CHECK_EQ(w.answered, 1u);
+    done(&w, 2, 2, 1, "$-1\r\n");
+    buf_deinit(&text);
+    ask_end(a, 2);
     world_stop(&w);
 }
 
