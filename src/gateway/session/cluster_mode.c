@@ -67,8 +67,9 @@ static uint64_t agreed_us(const struct topology *t, uint16_t slot)
     const struct topology_part *part = topology_part_of(t, slot);
     uint64_t changed_us = MAX(t->by_slot[slot].changed_us, t->woke_us);
     bool may_be_electing = !t->is_spread && !part->is_first_choice;
-    uint64_t pause_us = may_be_electing ? TOPOLOGY_SETTLED_US : TOPOLOGY_OVERLAP_US;
-    return MAX(changed_us, part->since_us) + pause_us + t->news_us;
+    uint64_t elected_us = may_be_electing ? UINT64_MAX : MAX(changed_us, part->since_us);
+    /* A leader may never come, or be forgotten again and again behind a cut link. */
+    return MIN(elected_us, changed_us + TOPOLOGY_SETTLED_US) + TOPOLOGY_OVERLAP_US + t->news_us;
 }
 
 /* While the slot is still announced the client may be ahead of this node, and is evicted later. */
