@@ -10,7 +10,7 @@ from pathlib import Path
 import helpers  # noqa: F401
 import siblings
 from lib import BINARY, REPLY_SECONDS, Client, Server, check, check_eq, is_free, run, temp_dir
-from lib import wait_until
+from lib import paused, wait_until
 
 SECONDS = 30
 WATCHDOG_SECONDS = 200
@@ -66,14 +66,19 @@ def test_a_socket_serves_like_the_port():
 
 def test_commands_before_a_close_all_run():
     """The kernel reports such a close as a hang-up, while most of the commands are still unread."""
-    count = 50_000
+    first, last = 45_000, 5000  # The last fit into the socket.
+    count = first + last
     for threads in "1", "2":
         path = new_path()
         options = ["--unixsocket", path, "--io-threads", threads, "--io-threads-always-active"]
         node = Server(node_options=options[: 4 if threads == "1" else 5]).start()
-        with LocalClient(path) as client:
+        with LocalClient(path) as client, node.client() as other:
             silent = client.encode("CLIENT", "REPLY", "OFF")
-            client.send(silent + client.encode("INCR", "n") * count)
+            client.send(silent + client.encode("INCR", "n") * first)
+            wait_until(lambda: other.call("GET", "n") == b"%d" % first, SECONDS, "the first")
+            with paused(node):
+                client.send(client.encode("INCR", "n") * last)
+                client.close()
         with LocalClient(path) as client:
             client.send(client.encode("BLPOP", "never", 0))
         with LocalClient(path) as client:
