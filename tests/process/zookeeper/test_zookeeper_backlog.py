@@ -37,6 +37,8 @@ class Bystanders:
         self.harms: list[str] = []
         self.steps: dict[str, int] = {}
         self.told: dict[str, float] = {}  # when each has learnt of a death
+        # An event waits for its session's requests (ZK-14), and those pass no load of znodes.
+        self.excused: dict[str, float] = {}
         self.waiting: list[str] = []
         self.over = threading.Event()
         if has_users:
@@ -77,22 +79,23 @@ class Bystanders:
         self.waiting.append(name)
         if client.call(zk.get("/orphan", watch=True)).error == zk.NO_NODE:
             self.told[name] = time.monotonic()
-        sent = heard = time.monotonic()
+        sent = asked = heard = time.monotonic()
 
         def hear_one() -> None:
-            nonlocal sent, heard
+            nonlocal sent, asked, heard
             while not client.buffer and not select.select([client.socket], [], [], 0.05)[0]:
                 now = time.monotonic()
                 check(now < heard + seconds * 2 / 3, "silence")
                 if is_active and not client.pending and now > sent + 0.3:
                     client.send(zk.set_data(path, b"x"), zk.get(path))
-                    sent = now
+                    sent = asked = now
                 elif now > sent + min(seconds, SESSION_SECONDS) / 3:
                     client.send(zk.PING)
                     sent = now
             reply, heard = client.receive(), time.monotonic()
             if reply is None:
                 check_eq(client.events, [(zk.DELETED, "/orphan")], "events")
+                self.excused[name] = heard - asked if is_active and self.site.kind.znodes else 0
                 self.told[name] = heard
             else:
                 check_eq(reply.error, 0, "the error of a reply")
@@ -144,6 +147,7 @@ class Bystanders:
         for name in self.waiting:
             seconds = self.told.get(name, float("inf")) - died
             limit = LEASE_END_SECONDS if name == "waiter" else SESSION_END_SECONDS
+            limit += self.excused.get(name, 0)
             if not 0 < seconds < limit and not any(harm.startswith(name) for harm in self.harms):
                 self.harms.append(f"{name}: learns of the death after {seconds:.1f} s")
 
