@@ -203,6 +203,11 @@ static enum admission admit_recovery(struct session *session,
         return admission;
     }
     const struct user *user = identify(session, c, &given);
+    /* The recovery has brought the stored users back, and a new --requirepass joins them next. */
+    if (user == NULL && session->server->acl.has_preset && session->server->acl.version > 0) {
+        resp_write_error(reply, "TRYAGAIN this node is storing the password of --requirepass");
+        return ADMISSION_REFUSED;
+    }
     return user != NULL ? judge_as(session, user, c, reply) : refuse_password(reply);
 }
 
