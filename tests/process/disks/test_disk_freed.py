@@ -183,12 +183,13 @@ def test_a_node_starts_and_frees_space_without_a_free_byte():
 def test_reads_go_on_if_the_replayed_rows_do_not_fit():
     """An earlier copy of the store stands for one whose flushes have all failed."""
     with Disk(DISK_MIB) as disk:
-        node = Server(data=disk.data, node_options=["--cache-memory", "8mb"]).start()
+        node = Server(data=disk.data).start()
         wait_until(Path(disk.data, "reserve.start").exists, RESUME_SECONDS, "the space for a start")
         check_eq(node.stop(), 0, "exit status")
         store = Path(disk.data, "store")
         earlier = shutil.copytree(store, Path(temp_dir(), "store"))
-        # These fill several memtables, but are too few for a sync, which would free the log.
+        # These are too few for a sync, which would free the log. With the small cache of the
+        # replay they could outrun the write-backs, and a node that is behind syncs too.
         values = {f"k:{i}": os.urandom(LARGE_BYTES) for i in range(100)}
         with node.start().client() as client:
             for key, value in values.items():
@@ -199,6 +200,7 @@ def test_reads_go_on_if_the_replayed_rows_do_not_fit():
         for name in ("reserve", "reserve.last"):
             Path(disk.data, name).unlink(missing_ok=True)
         disk.fill()
+        node.node_options = ["--cache-memory", "8mb"]  # The values now fill several memtables.
         node.start()
         with node.client() as client:
             check(client.call("MGET", *values) == list(values.values()), "the values")
