@@ -123,6 +123,8 @@ def flush_after_a_lost_flush(is_empty):
         check_eq(survivor.call("FLUSHALL"), "OK", "the flush that is kept")
     keys = survivor.call("DBSIZE")
     check_eq(keys == 0, is_empty, "whether the database is empty")
+    commit = max(node.table("GROUPS")[1]["commit"] for node in lost)
+    wait_until(lambda: survivor.table("GROUPS")[1]["applied"] >= commit, SETTLE_SECONDS, "its log")
     survivor.kill()
     wait_until(lambda: lost[0].call("DBSIZE") == keys, SETTLE_SECONDS, "every group answers")
     check_eq(lost[0].call("FLUSHALL"), "OK", "the flush that gets lost")
