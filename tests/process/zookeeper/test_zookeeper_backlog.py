@@ -79,10 +79,10 @@ class Bystanders:
         self.waiting.append(name)
         if client.call(zk.get("/orphan", watch=True)).error == zk.NO_NODE:
             self.told[name] = time.monotonic()
-        sent = asked = heard = time.monotonic()
+        sent = asked = heard = answered = time.monotonic()
 
         def hear_one() -> None:
-            nonlocal sent, asked, heard
+            nonlocal sent, asked, heard, answered
             while not client.buffer and not select.select([client.socket], [], [], 0.05)[0]:
                 now = time.monotonic()
                 check(now < heard + seconds * 2 / 3, "silence")
@@ -92,10 +92,13 @@ class Bystanders:
                 elif now > sent + min(seconds, SESSION_SECONDS) / 3:
                     client.send(zk.PING)
                     sent = now
+            is_asking = any(xid > 0 for xid, _ in client.pending)  # A ping's xid is negative.
             reply, heard = client.receive(), time.monotonic()
+            answered = heard if is_asking else answered
             if reply is None:
                 check_eq(client.events, [(zk.DELETED, "/orphan")], "events")
-                self.excused[name] = heard - asked if is_active and self.site.kind.znodes else 0
+                if self.site.kind.znodes:
+                    self.excused[name] = min(answered - asked, SESSION_SECONDS)
                 self.told[name] = heard
             else:
                 check_eq(reply.error, 0, "the error of a reply")
