@@ -37,8 +37,7 @@ class Bystanders:
         self.harms: list[str] = []
         self.steps: dict[str, int] = {}
         self.told: dict[str, float] = {}  # when each has learnt of a death
-        # An event waits for its session's requests (ZK-14), and those pass no load of znodes.
-        self.excused: dict[str, float] = {}
+        self.writes: list[tuple[float, float]] = []  # when each has begun and ended
         self.waiting: list[str] = []
         self.over = threading.Event()
         if has_users:
@@ -79,10 +78,10 @@ class Bystanders:
         self.waiting.append(name)
         if client.call(zk.get("/orphan", watch=True)).error == zk.NO_NODE:
             self.told[name] = time.monotonic()
-        sent = asked = heard = answered = time.monotonic()
+        sent = asked = heard = time.monotonic()
 
         def hear_one() -> None:
-            nonlocal sent, asked, heard, answered
+            nonlocal sent, asked, heard
             while not client.buffer and not select.select([client.socket], [], [], 0.05)[0]:
                 now = time.monotonic()
                 check(now < heard + seconds * 2 / 3, "silence")
@@ -94,11 +93,10 @@ class Bystanders:
                     sent = now
             is_asking = any(xid > 0 for xid, _ in client.pending)  # A ping's xid is negative.
             reply, heard = client.receive(), time.monotonic()
-            answered = heard if is_asking else answered
+            if is_asking:
+                self.writes.append((asked, heard))
             if reply is None:
                 check_eq(client.events, [(zk.DELETED, "/orphan")], "events")
-                if self.site.kind.znodes:
-                    self.excused[name] = min(answered - asked, SESSION_SECONDS)
                 self.told[name] = heard
             else:
                 check_eq(reply.error, 0, "the error of a reply")
@@ -146,13 +144,20 @@ class Bystanders:
             for how in ("LOCK.EXTEND", "SESSION.KEEPALIVE"):
                 self.keep_lock(at, SHARED, lease_seconds, how, self.over)
 
+    def excused_seconds(self, died: float) -> float:
+        """A session's end passes no znodes that are in the log already (AHEAD-8), and its event
+        follows theirs (ZK-14). That takes the longer the less CPU the nodes get, like any write."""
+        until = died + SESSION_END_SECONDS
+        waits = [ended - began for began, ended in self.writes if died < ended and began < until]
+        return min(max(waits, default=0), SESSION_SECONDS) if self.site.kind.znodes else 0
+
     def note_late_ends(self, died: float) -> None:
+        session_limit = SESSION_END_SECONDS + self.excused_seconds(died)
         for name in self.waiting:
             seconds = self.told.get(name, float("inf")) - died
-            limit = LEASE_END_SECONDS if name == "waiter" else SESSION_END_SECONDS
-            limit += self.excused.get(name, 0)
+            limit = LEASE_END_SECONDS if name == "waiter" else session_limit
             if not 0 < seconds < limit and not any(harm.startswith(name) for harm in self.harms):
-                self.harms.append(f"{name}: learns of the death after {seconds:.1f} s")
+                self.harms.append(f"{name}: learns of the death after {seconds:.1f}/{limit:.1f} s")
 
 
 @contextmanager
