@@ -11,6 +11,8 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "model/data/row.h"
+#include "model/index/indexes.h"
+#include "node/node_internal.h"
 #include "sim/machine/internal.h"
 
 #define CURRENT_TEXT "sim store\n"
@@ -103,6 +105,16 @@ static enum status sim_engine_read(struct store_engine *e,
 }
 
 /*
+ * Omitted rows must not spread to other replicas or to backups, whose readers count them. A node's
+ * own answers trust its engine to report what it cannot read. Indexes read snapshots for those
+ * answers, so a node that has any omits nothing.
+ */
+static bool answers_from_snapshots(const struct node *node)
+{
+    return node != NULL && node->indexes != NULL && indexes_are_any(node->indexes);
+}
+
+/*
  * Drops some consecutive objects or expiry index rows, as if an iterator had skipped an unreadable
  * table. The last row is kept unless the range ends, because the next piece is read from there.
  */
@@ -112,7 +124,7 @@ static void lose_rows(struct sim_engine *s, struct omap *rows, bool is_end)
     const struct omap_node *at = NULL;
     struct omap_item item;
     uint64_t count = rows->count - (is_end || rows->count == 0 ? 0 : 1);
-    if (count == 0 || !prng_chance(p, LOSE_PER_MILLE)) {
+    if (count == 0 || !prng_chance(p, LOSE_PER_MILLE) || answers_from_snapshots(s->machine->node)) {
         return;
     }
     uint64_t first = prng_below(p, count);
