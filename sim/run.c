@@ -464,16 +464,6 @@ static void heal(struct run *r)
     run_expect(r, are_lock_clients_gone, LEASES_PATIENCE_US, "a lease outlives its client");
 }
 
-static bool are_conns_closed(const struct run *r)
-{
-    for (unsigned i = 0; i < r->plan.nodes; i++) {
-        if (r->nodes[i].is_up && sim_env_open_conns(&r->nodes[i]) > 0) {
-            return false;
-        }
-    }
-    return true;
-}
-
 static void read_all(struct run *r, unsigned node, const char *what)
 {
     if (!run_goes_on(r) || sim_env_is_away(&r->nodes[node])) {
@@ -484,8 +474,7 @@ static void read_all(struct run *r, unsigned node, const char *what)
     run_expect(r, is_idle, ANSWER_PATIENCE_US, "the last reader still waits for answers");
     run_expect(r, are_waiters_idle, ANSWER_PATIENCE_US, "the awaited keys cannot be read");
     run_expect(r, are_streams_idle, OPERATIONS_PATIENCE_US, "the streams cannot be read");
-    /* A node that dials a seed at its port for clients may have hung up just now. */
-    run_expect(r, are_conns_closed, SECOND_US, "connections stay open after their clients left");
+    run_expect_closed_conns(r, ANSWER_PATIENCE_US);
 }
 
 /* Reads all keys through every node. This long after healing, any election is a failure. */

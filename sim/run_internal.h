@@ -171,6 +171,8 @@ void run_expect(struct run *r,
                 condition_fn is_true,
                 uint64_t patience_us,
                 const char *else_failure);
+/* Fails the run unless the nodes close the connections of the clients, which have all left. */
+void run_expect_closed_conns(struct run *r, uint64_t transaction_patience_us);
 /* Returns whether all directories of a healed cluster can go back to copies. */
 bool run_may_go_back(const struct run *r);
 

@@ -41,3 +41,40 @@ void run_expect(struct run *r, condition_fn is_true, uint64_t patience_us, const
         world_fail(&r->world, "%s", else_failure);
     }
 }
+
+static bool has_open_conns(const struct sim_env *e)
+{
+    return e->is_up && sim_env_open_conns(e) > 0;
+}
+
+static bool are_conns_closed(const struct run *r)
+{
+    for (unsigned i = 0; i < r->plan.nodes; i++) {
+        if (has_open_conns(&r->nodes[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* A node still runs and answers what a client has sent before it closed its side. */
+static bool are_last_transactions_done(const struct run *r)
+{
+    for (unsigned i = 0; i < r->plan.nodes; i++) {
+        const struct sim_env *e = &r->nodes[i];
+        if (has_open_conns(e) && sim_env_has_transactions(e)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void run_expect_closed_conns(struct run *r, uint64_t transaction_patience_us)
+{
+    run_expect(r,
+               are_last_transactions_done,
+               transaction_patience_us,
+               "a transaction does not end after its client left");
+    /* A node that dials a seed at its port for clients may have hung up just now. */
+    run_expect(r, are_conns_closed, SECOND_US, "connections stay open after their clients left");
+}

@@ -347,6 +347,8 @@ bool sim_env_has_level(const struct sim_env *e, unsigned level);
 bool sim_cluster_has_level(struct sim_network *n, unsigned level);
 /* Counts the client connections that the node has accepted and not yet closed. */
 size_t sim_env_open_conns(const struct sim_env *e);
+/* Returns whether the node, which must be up, works on a transaction of a client. */
+bool sim_env_has_transactions(const struct sim_env *e);
 
 /* Returns what the machine's wall clock shows. */
 uint64_t sim_env_wall_us(const struct sim_env *e);

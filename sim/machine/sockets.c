@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/crc.h"
 #include "base/mem.h"
+#include "node/node_internal.h"
 #include "sim/machine/conn.h"
 #include "sim/machine/io_threads.h"
 #include "sim/machine/tls.h"
@@ -514,4 +515,9 @@ size_t sim_env_open_conns(const struct sim_env *e)
         count += is_open && conn->port != SIM_PORT_PEER && !is_unseen && !is_held ? 1 : 0;
     }
     return count;
+}
+
+bool sim_env_has_transactions(const struct sim_env *e)
+{
+    return txn_memory(e->node->txn) > 0;
 }
