@@ -157,9 +157,12 @@ static enum command_result run_on_view(struct shard *s,
     v->wants_purge =
         c->command->id == COMMAND_ID_VERSIONS && r->read.expiries_met < SHARD_WATCH_PURGES;
     s->reads->gaps.count = 0;
+    uint64_t misses = s->store->stats.cache_misses;
     enum command_result result =
         shard_read_on(s, v, c, wall_ms, fields_time(s, r, c, wall_ms), reply);
-    s->reads->work += v->execution.work;
+    /* Looking up keys pauses no command, but it fills the turn, most of all in the engine. */
+    misses = s->store->stats.cache_misses - misses;
+    s->reads->work += v->execution.work + c->head.arg_count * WORK_MISS + misses * WORK_PAGE;
     if (v->execution.must_pause) {
         ensure(result == COMMAND_NOT_CACHED);
         v->execution.must_pause =

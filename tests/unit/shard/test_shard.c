@@ -330,6 +330,33 @@ TEST(reads_keep_their_order)
     world_stop(&w);
 }
 
+/* Absent keys have short replies, but the engine is asked for each of them. */
+TEST(lookups_of_one_turn_are_bounded)
+{
+    enum {
+        KEYS = 4,
+        COUNT = 2 * SHARD_TURN_WORK / (KEYS * WORK_PAGE) + 2
+    };
+    static struct ask reads[COUNT];
+    struct shard_world w;
+    world_start_missing(&w, NULL, 1); /* Only a store that may miss has a cache. */
+    for (unsigned i = 0; i < COUNT; i++) {
+        char text[64];
+        (void)snprintf(text, sizeof text, "EXISTS a%u b%u c%u d%u", i, i, i, i);
+        ask(&w, &reads[i], text);
+    }
+    world_confirm(&w);
+    world_settle(&w);
+    CHECK_EQ(reads[COUNT / 2].verdict, SHARD_DONE);
+    CHECK_EQ(reads[COUNT - 1].verdict, SHARD_FULL);
+    for (unsigned i = 0; i < COUNT; i++) {
+        CHECK(reads[i].is_done);
+        buf_deinit(&reads[i].reply);
+    }
+    check_command(&w, "EXISTS a b c d", ":0\r\n");
+    world_stop(&w);
+}
+
 /* One turn's replies are bounded; what is beyond them is not run, and says so. */
 TEST(replies_of_one_turn_are_bounded)
 {
