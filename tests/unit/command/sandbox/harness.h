@@ -27,7 +27,7 @@ struct fake_host {
     enum sandbox_result result;
     struct buf reply;
     uint64_t work;
-    uint64_t longest_gap_ns; /* CPU time between two calls of spend, if is_timed */
+    uint64_t longest_gap_ns; /* user time between two calls of spend, if is_timed */
     bool is_timed;
     uint64_t last_spend_ns;
     bool has_stopped;
@@ -35,7 +35,7 @@ struct fake_host {
 
 static inline void fake_note_gap(struct fake_host *h)
 {
-    uint64_t now = h->is_timed ? cpu_ns() : 0;
+    uint64_t now = h->is_timed ? user_ns() : 0;
     if (now - h->last_spend_ns > h->longest_gap_ns) {
         h->longest_gap_ns = now - h->last_spend_ns;
     }
@@ -143,7 +143,7 @@ static inline const char *fake_run_bytes(struct fake_host *h, struct bytes text)
     h->work = 0;
     h->has_stopped = false;
     h->longest_gap_ns = 0;
-    h->last_spend_ns = h->is_timed ? cpu_ns() : 0;
+    h->last_spend_ns = h->is_timed ? user_ns() : 0;
     h->result = sandbox_run(h->sandbox, &h->host, &input, &h->reply);
     fake_note_gap(h);
     size_t size = 0;

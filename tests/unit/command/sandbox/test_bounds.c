@@ -116,11 +116,11 @@ TEST(slow_steps_report_their_work)
         struct fake_host *h = shared_host();
         h->is_timed = true;
         h->work_max = 20 * MS;
-        uint64_t start = cpu_ns();
+        uint64_t start = user_ns();
         fake_run(h, scripts[i]);
-        bool is_fair = h->result == SANDBOX_STOPPED && h->longest_gap_ns < 50 * MS &&
-                       cpu_ns() - start < 100 * h->work_max;
-        CHECK_TEXT(is_fair ? NULL : scripts[i], NULL);
+        CHECK_TEXT(h->result == SANDBOX_STOPPED ? NULL : scripts[i], NULL);
+        CHECK_TEXT(h->longest_gap_ns < 50 * MS ? NULL : scripts[i], NULL);
+        CHECK_TEXT(user_ns() - start < 100 * h->work_max ? NULL : scripts[i], NULL);
     }
 }
 

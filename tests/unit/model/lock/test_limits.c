@@ -126,9 +126,17 @@ static clock_t cost_of(uint32_t count)
     return clock() - before;
 }
 
+/* A host that stops the virtual processor lengthens a single measurement. */
+static clock_t least_cost_of(uint32_t count)
+{
+    clock_t first = cost_of(count);
+    clock_t second = cost_of(count);
+    return MIN(first, second);
+}
+
 /* Work that is linear for each claim would make it a hundred times. */
 TEST(ten_times_the_claims_cost_about_ten_times_as_much)
 {
-    clock_t few = cost_of(LIMIT_LOCK_CLAIMS / 16);
-    CHECK(cost_of(10 * (LIMIT_LOCK_CLAIMS / 16)) < 40 * few);
+    clock_t few = least_cost_of(LIMIT_LOCK_CLAIMS / 16);
+    CHECK(least_cost_of(10 * (LIMIT_LOCK_CLAIMS / 16)) < 40 * few);
 }

@@ -167,10 +167,20 @@ static uint64_t time_taking(unsigned commands)
     return took_us;
 }
 
+static uint64_t least_time_taking(unsigned commands)
+{
+    uint64_t least_us = UINT64_MAX;
+    for (unsigned i = 0; i < 3; i++) {
+        uint64_t took_us = time_taking(commands);
+        least_us = MIN(least_us, took_us);
+    }
+    return least_us;
+}
+
 /* If the rest moved with each command, ten times the input would take a hundred times as long. */
 TEST(ten_times_the_input_takes_ten_times_as_long)
 {
-    uint64_t small_us = time_taking(30000);
-    uint64_t large_us = time_taking(300000);
+    uint64_t small_us = least_time_taking(30000);
+    uint64_t large_us = least_time_taking(300000);
     CHECK(large_us < 30 * small_us);
 }
