@@ -123,14 +123,6 @@ void yield_after_row(unsigned (*own_share)(void *owner), void *owner)
     }
 }
 
-void yield_sleep(uint64_t us)
-{
-    const struct yield_scheduler *s = atomic_load(&installed);
-    if (s != NULL) {
-        s->sleep(us);
-    }
-}
-
 bool yield_remove_file(const char *path)
 {
     const struct yield_scheduler *s = atomic_load(&installed);

@@ -56,8 +56,6 @@ void yield_point(void);
  * debt that the node does not, `own_share` returns the share for it. It may be NULL.
  */
 void yield_after_row(unsigned (*own_share)(void *owner), void *owner);
-/* Waits for something that can only be polled. Without a scheduler it returns at once. */
-void yield_sleep(uint64_t us);
 /* Removes a file, and frees it in steps. Returns false if it fails or there is no scheduler. */
 bool yield_remove_file(const char *path);
 

@@ -30,6 +30,7 @@ unit_tests = {
         'engine',
         'engine_rocks',
         'file_cipher',
+        'engine_stalls',
         'engine_tables',
         'engine_yield',
         'row_cache',

@@ -35,8 +35,8 @@
 /* A write loads the start of a row into the CPU cache this long before it copies it. */
 #define ROWS_AHEAD 8u
 #define VALUE_LINES_AHEAD 3u
-/* A write that RocksDB has stopped is tried again after this time. */
-#define STOPPED_US 1000u
+/* A stalled write asks again after this time. Asking counts as 12 bytes, of at least 16 KiB/s. */
+#define STALL_PAUSE_US 4000u
 
 enum failure_state {
     FAILURE_NONE,
@@ -552,25 +552,41 @@ static bool is_stall(const char *failure)
 }
 
 /*
- * A write must not wait inside RocksDB for a flush. If that finds no space, the write of 9.10 waits
- * for the recovery, and the recovery for the write. It may only serve a delay there. Each attempt
- * lengthens that by its size, so an empty batch then finds out whether writes are stopped.
+ * RocksDB delays each attempt by the size of the one before it, even of one that has failed. So
+ * empty batches find out when the delay is over, and only one writer at a time may call this.
+ */
+static char *write_when_due(struct engine_rocks *e, rocksdb_writebatch_t *batch)
+{
+    for (bool is_due = false;; rocks_files_sleep(e->options, STALL_PAUSE_US)) {
+        char *failure = write_at_once(e, is_due ? batch : NULL);
+        if (failure != NULL ? !is_stall(failure) : is_due) {
+            return failure;
+        }
+        is_due = failure == NULL;
+        rocksdb_free(failure);
+    }
+}
+
+/*
+ * A write must not wait inside RocksDB, not even for a delay, which can turn into a stop. If a
+ * flush then finds no space, the write of 9.10 waits for the recovery, and that for the write.
  */
 static char *write_batch(struct engine_rocks *e, rocksdb_writebatch_t *batch)
 {
-    for (;; yield_sleep(STOPPED_US)) {
-        bool is_delayed = rocks_property(&e->base, "rocksdb.actual-delayed-write-rate") != 0;
-        char *failure = write_at_once(e, is_delayed ? NULL : batch);
-        if (failure != NULL ? !is_stall(failure) : !is_delayed) {
+    if (rocks_property(&e->base, "rocksdb.actual-delayed-write-rate") == 0) {
+        char *failure = write_at_once(e, batch);
+        if (!is_stall(failure)) {
             return failure;
         }
         rocksdb_free(failure);
-        if (is_delayed && rocks_property(&e->base, "rocksdb.is-write-stopped") == 0) {
-            failure = NULL;
-            rocksdb_write(e->db, e->write, batch, &failure);
-            return failure;
-        }
     }
+    unsigned ticket = atomic_fetch_add(&e->next_ticket, 1);
+    while (atomic_load(&e->served_ticket) != ticket) {
+        rocks_files_sleep(e->options, STALL_PAUSE_US);
+    }
+    char *failure = write_when_due(e, batch);
+    atomic_fetch_add(&e->served_ticket, 1);
+    return failure;
 }
 
 static enum status rocks_write(struct store_engine *base, const struct store_batch *batch)

@@ -290,6 +290,11 @@ void rocks_files_assume_space(rocks_files *files)
     files->assumes_space = true;
 }
 
+void rocks_files_sleep(rocksdb_options_t *options, unsigned us)
+{
+    env_of(options)->SleepForMicroseconds(static_cast<int>(us));
+}
+
 void rocks_files_deinit(rocksdb_options_t *options)
 {
     delete env_of(options);

@@ -20,6 +20,8 @@ struct rocks_files *rocks_files_init(struct rocksdb_options_t *options,
  * five seconds (SstFileManagerImpl::ClearError), and its C interface cannot lift the error.
  */
 void rocks_files_assume_space(struct rocks_files *files);
+/* Sleeps by RocksDB's own clock, by which it delays writes. */
+void rocks_files_sleep(struct rocksdb_options_t *options, unsigned us);
 /* Call this after the database is closed, and before its options are destroyed. */
 void rocks_files_deinit(struct rocksdb_options_t *options);
 

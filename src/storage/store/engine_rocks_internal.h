@@ -48,6 +48,9 @@ struct engine_rocks {
     rocksdb_readoptions_t *read_once;   /* for workers, past the block cache */
     rocksdb_writeoptions_t *write;
     rocksdb_writeoptions_t *write_at_once; /* fails where RocksDB would delay or stop it */
+    /* Writes that RocksDB delays or stops take a ticket, and go in that order. */
+    _Atomic unsigned next_ticket;
+    _Atomic unsigned served_ticket;
     rocksdb_flushoptions_t *flush;
     struct rocks_tries in_memory;
     struct rocks_tries in_page_cache;
