@@ -131,7 +131,7 @@ def test_a_close_outlasts_an_election_and_a_kill_but_not_a_move() -> None:
     leader = cluster.nodes[cluster.leaders()[1] - 1]
     gateway, other = (node for node in cluster.nodes if node is not leader)
     leaves, killed, stale = (holder(gateway.zk_port) for _ in range(3))
-    admin = gateway.client()
+    admin, source = gateway.client(), "%s:%d" % killed.socket.getsockname()
     with frozen(gateway):
         moved = zk.Client(other.zk_port, TIMEOUT_MS, resume=stale)
         leader.kill()
@@ -139,7 +139,9 @@ def test_a_close_outlasts_an_election_and_a_kill_but_not_a_move() -> None:
             client.send(zk.PING)
             send_close(client)
         reset(leaves.socket)
-    admin.call("CLIENT", "KILL", "ADDR", "%s:%d" % killed.socket.getsockname())
+    check_eq(moved.session, stale.session, "the session that has moved")
+    # The command reaches all nodes, and a connection to another one may have the same address.
+    admin.call("CLIENT", "KILL", "ADDR", source, "LADDR", f"127.0.0.1:{gateway.zk_port}")
     check_eq(await_end(moved, leaves), WRITES, "the writes before the close")
     await_end(moved, killed)
     check_eq(moved.ok(zk.children(stale.path)), ["lock"], "the lock of a session that has moved")
