@@ -111,9 +111,13 @@ def grow_and_fill_a_small_disk(is_at_rest: bool) -> None:
         copies = wait_copies(small, SHARE - 1, SHARE)
         if is_at_rest:
             wait_at_rest(Path(disk.data, "store"))
-        disk.fill()
-        reserve = Path(disk.data, "reserve")
-        wait_until(lambda: not reserve.exists(), SETTLE_SECONDS, "the node gives up its reserve")
+
+        def has_lost_reserve() -> bool:
+            """The end of a flush may free more than the reserve before the node looks."""
+            disk.fill()
+            return not Path(disk.data, "reserve").exists()
+
+        wait_until(has_lost_reserve, SETTLE_SECONDS, "the node gives up its reserve")
         disk.fill()
         # Amid flushes, the other program takes their space too, and no copy may fit any more.
         wait_copies(small, 2 if is_at_rest else 0, copies - 1)
