@@ -301,6 +301,7 @@ unit_tests = {
         'replication',
         'round_trips',
         'sentinel',
+        'series',
         'cluster_mode',
         'far_reads',
         'stalls',

@@ -54,7 +54,7 @@ const struct command command_table_timeseries_many[] = {
     },
     {
         /*
-         * TSREAD query <key inflow> ... has a finding for each key. An inflow is empty, or the two
+         * TSREAD query <key inflow> ... has a finding for each key. An inflow is empty, or the
          * numbers of an earlier finding, followed by what TSPEEK has found for it.
          */
         TS_COMMAND("tsread", "Run a query by labels on some of its candidates"),
@@ -78,7 +78,8 @@ struct judging {
 
 /*
  * Returns false if the source must be peeked at. Deliveries that are newer than the parcel outdate
- * its open bucket, and may show only a part of a write.
+ * its open bucket, and may show only a part of a write. Labels or a retention that are newer than
+ * the parcel may follow buckets that it lacks.
  */
 static bool take_given(const struct ts_query *q,
                        const struct timeseries *s,
@@ -91,6 +92,9 @@ static bool take_given(const struct ts_query *q,
         return false;
     }
     uint64_t before = decode_u64(&d); /* A source that was replaced by its copy may be behind it. */
+    if (decode_u64(&d) != s->serial) {
+        return false;
+    }
     *out_parcel = ts_parcel_read(decode_sized(&d), room) ? room : NULL;
     return *out_parcel == NULL || !(q->is_latest || s->is_partial) ||
            s->delivered <= MAX(room->serial, before);
@@ -107,6 +111,7 @@ static void read_samples(struct judging *j, struct timeseries *s, struct bytes g
         buf_append_u8(&j->finding, TS_FINDING_NEEDS_SOURCE);
         buf_append_u64(&j->finding, s->source_id);
         buf_append_u64(&j->finding, s->delivered);
+        buf_append_u64(&j->finding, s->serial);
         buf_append_bytes(&j->finding, ts_source_of(s));
         return;
     }

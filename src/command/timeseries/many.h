@@ -16,7 +16,7 @@
 /* A finding begins with one of these numbers. It has no bytes at all if the key does not match. */
 enum ts_finding_kind {
     TS_FINDING_MATCH,        /* The sized labels follow, and then the samples. */
-    TS_FINDING_NEEDS_SOURCE, /* The rule's id and delivered serial follow, and the source. */
+    TS_FINDING_NEEDS_SOURCE, /* The rule's id, `delivered`, `serial` and the source follow. */
     TS_FINDING_DEFERRED,     /* The answer is large already, so the key must be asked for again. */
 };
 

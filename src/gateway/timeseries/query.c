@@ -19,7 +19,7 @@ struct querying {
     struct ts_findings findings;
     struct buf reads;    /* requests for TSREAD */
     struct buf deferred; /* those that are asked again */
-    struct buf peeks; /* requests for TSPEEK, whose subjects have two numbers and a destination */
+    struct buf peeks;    /* requests for TSPEEK, whose subjects have numbers and a destination */
     struct buf deliveries;
     struct buf scratch;
 };
@@ -106,7 +106,7 @@ static bool take_finding(struct routine *routine,
     }
     if (kind == TS_FINDING_NEEDS_SOURCE) {
         reached("series: a query by labels meets a destination");
-        struct bytes rule = decode_bytes(&d, 2 * sizeof(uint64_t));
+        struct bytes rule = decode_bytes(&d, 3 * sizeof(uint64_t));
         struct ts_queue_name name =
             ts_queue_name(routine->database, d.rest, d.has_failed ? 0 : get_u64_le(rule.data));
         buf_clear(&q->scratch, SIZE_MAX);
@@ -140,7 +140,7 @@ static bool take_parcel(struct routine *routine,
     return true;
 }
 
-/* It takes further rounds for large answers, or if a rule or its open bucket changes meanwhile. */
+/* It takes further rounds for large answers, or if a destination changes meanwhile. */
 static bool read_all(struct routine *routine, struct querying *q)
 {
     struct buf args = buf_empty(BUF_UNBOUNDED);

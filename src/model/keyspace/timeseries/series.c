@@ -280,17 +280,28 @@ uint64_t ts_hash(struct bytes labels)
     return labels.size > 0 && murmur_hash(&unlimited, labels, 0, &hash) ? hash | 1 : 0;
 }
 
+/* A query by labels notices by this that it must look at the source again (SERIES-2). */
+static void note_alteration(struct timeseries *s, bool is_visible)
+{
+    if (is_visible && s->source_id != 0) {
+        s->serial = (s->serial + 1) & TS_TIME_MAX;
+    }
+}
+
 void ts_set_labels(struct timeseries *s, struct bytes labels)
 {
     if (labels.size > 0 || s->labels_hash != 0) {
+        uint64_t hash = ts_hash(labels);
         ts_set_item(s, TS_TAG_LABELS, 0, labels.size > 0 ? &labels : NULL);
-        s->labels_hash = ts_hash(labels);
+        note_alteration(s, hash != s->labels_hash);
+        s->labels_hash = hash;
     }
 }
 
 void ts_set_settings(struct timeseries *s, const struct ts_settings *settings)
 {
     s->exists = s->may_have_waste = true;
+    note_alteration(s, settings->retention != s->settings.retention);
     s->settings = *settings;
     ts_raise_floor(s);
 }

@@ -55,7 +55,7 @@ struct timeseries {
     struct ts_chunk tail;    /* Invariant: it is empty only if the series is. */
     struct ts_rule *rules;
     uint32_t rule_count;
-    uint64_t serial;    /* of the last change that was queued */
+    uint64_t serial;    /* of the last queued change; a destination counts alterations here */
     uint64_t source_id; /* of the rule that leads here, or 0 */
     uint64_t delivered; /* the serial of its last change that has arrived */
     bool is_partial;    /* as the parcel of that change was */
