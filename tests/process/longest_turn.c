@@ -12,10 +12,7 @@
 #include <sys/mman.h>
 #include <time.h>
 
-/* Linux adds to this clock of the calling thread at each timer tick that finds it running. */
-#define CLOCK_THREAD_TICKS ((clockid_t)-4)
-/* This one has only the ticks that find it outside the kernel. */
-#define CLOCK_THREAD_USER_TICKS ((clockid_t)-3)
+#include "../unit/tick_clocks.h"
 
 struct longest {
     int64_t turn_ns;

@@ -10,9 +10,7 @@
 #include <time.h>
 
 #include "base/assert.h"
-
-/* Linux adds to this clock at each timer tick that finds the calling thread outside the kernel. */
-#define CLOCK_THREAD_USER_TICKS ((clockid_t)-3)
+#include "tick_clocks.h"
 
 static inline uint64_t read_cpu_clock(clockid_t clock)
 {
