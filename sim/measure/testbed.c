@@ -242,8 +242,10 @@ static void on_read(void *owner, struct bytes bytes)
 
 static void on_ended(void *owner)
 {
-    (void)owner;
-    testbed_require(false, "a client has lost its connection");
+    struct testbed_client *c = owner;
+    testbed_require(c->closes_awaited == 1, "a client has lost its connection");
+    c->closes_awaited = 0;
+    c->conn = NULL;
 }
 
 void testbed_connect(struct testbed *t,
@@ -266,7 +268,9 @@ void testbed_connect(struct testbed *t,
 
 void testbed_hang_up(struct testbed_client *c)
 {
-    sim_conn_hangup(c->conn);
+    if (c->conn != NULL) {
+        sim_conn_hangup(c->conn);
+    }
     buf_deinit(&c->output);
     buf_deinit(&c->reply);
     buf_deinit(&c->input);

@@ -68,6 +68,7 @@ struct testbed_client {
     void (*replied)(struct testbed_client *c);
     struct testbed *testbed;
     unsigned errors_allowed; /* Each error in a reply takes one. */
+    uint64_t closes_awaited; /* Unless this is set to 1, the node must not close the connection. */
     /* private */
     enum sim_port port;
     struct sim_conn *conn;

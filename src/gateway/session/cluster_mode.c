@@ -2,6 +2,7 @@
 #include "command/admin/cluster_mode.h"
 
 #include "base/mem.h"
+#include "base/protocol/resp_writer.h"
 #include "command/pubsub.h"
 #include "gateway/session/internal.h"
 #include "model/data/topology.h"
@@ -14,6 +15,8 @@
 #define LONE_COMMANDS 16u
 /* This outlasts the usual timeouts of phpredis, after which it tries a failed master again. */
 #define LOOP_US ((uint64_t)10 * SECOND_US)
+/* A connection that was refused a disputed slot looks so often whether that has ended. */
+#define DISPUTE_MS 100u
 
 /* This is what a connection's redirections have told it. */
 struct session_told {
@@ -24,6 +27,22 @@ struct session_told {
     uint64_t loop_began_us;
     uint64_t loop_last_us;
 };
+
+/* A connection could not subscribe to channels of these slots, because they were disputed. */
+struct session_refused {
+    struct session *session;
+    struct slot_set slots;
+    struct env_timer timer;
+};
+
+void session_redirect_deinit(struct session *session)
+{
+    if (session->redirect.refused != NULL) {
+        env_timer_stop(session->server->env, &session->redirect.refused->timer);
+    }
+    mem_free(session->redirect.refused);
+    mem_free(session->redirect.told);
+}
 
 void session_set_topology(struct session *session, struct topology *topology)
 {
@@ -68,8 +87,43 @@ static uint64_t agreed_us(const struct topology *t, uint16_t slot)
     uint64_t changed_us = MAX(t->by_slot[slot].changed_us, t->woke_us);
     bool may_be_electing = !t->is_spread && !part->is_first_choice;
     uint64_t elected_us = may_be_electing ? UINT64_MAX : MAX(changed_us, part->since_us);
-    /* A leader may never come, or be forgotten again and again behind a cut link. */
-    return MIN(elected_us, changed_us + TOPOLOGY_SETTLED_US) + TOPOLOGY_OVERLAP_US + t->news_us;
+    /* Another leader may never come, or be forgotten again and again behind a cut link. */
+    bool leads = part->is_first_choice && part->master == t->self;
+    uint64_t until_us = leads ? elected_us : MIN(elected_us, changed_us + TOPOLOGY_SETTLED_US);
+    return until_us + TOPOLOGY_OVERLAP_US + t->news_us;
+}
+
+/* Only a closed connection makes ioredis fetch a map and subscribe again. */
+static void close_after_dispute(struct env_timer *timer)
+{
+    struct session_refused *r = container_of(timer, struct session_refused, timer);
+    for (uint32_t slot = 0; (slot = slot_set_next(&r->slots, slot)) < SLOT_COUNT; slot++) {
+        if (!topology_is_disputed(r->session->client.topology, (uint16_t)slot)) {
+            r->session->client.must_close = true;
+            session_mark_dirty(r->session);
+            return;
+        }
+    }
+    env_timer_start(r->session->server->env, timer, DISPUTE_MS);
+}
+
+/* The connection stays meanwhile, because it also has the channels of groups that are well. */
+static enum admission refuse_disputed(struct session *session, uint16_t slot, struct buf *reply)
+{
+    struct session_refused *r = session->redirect.refused;
+    if (r == NULL) {
+        r = session->redirect.refused = mem_alloc_zero(sizeof *r);
+        r->session = session;
+        r->timer.cb = close_after_dispute;
+        env_timer_start(session->server->env, &r->timer, DISPUTE_MS);
+    }
+    slot_set_add_one(&r->slots, slot);
+    resp_write_errorf(reply,
+                      "CLUSTERDOWN this node knows no leader of group %u, so another node may be "
+                      "the master of slot %u; the command was not executed",
+                      session->client.topology->slots->owners[slot],
+                      slot);
+    return ADMISSION_REFUSED;
 }
 
 /* While the slot is still announced the client may be ahead of this node, and is evicted later. */
@@ -93,6 +147,9 @@ static enum admission redirect_subscriber(struct session *session,
     bool needs_close = cluster_mode_has_habit(client, HABIT_NEEDS_CLOSE);
     if (needs_close && t->now_us < agreed_us(t, slot)) {
         return wait_briefly(session);
+    }
+    if (follows_slots(client) && topology_is_disputed(t, slot)) {
+        return refuse_disputed(session, slot, reply);
     }
     bool is_astray = follows_slots(client) || (topology_is_former(t, slot) && t->why_down == NULL);
     if (slot_set_has(&t->announced, slot) || !is_astray) {

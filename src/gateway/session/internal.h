@@ -113,6 +113,7 @@ void server_confirm_logins(struct server *s);
 enum admission session_redirect(struct session *session,
                                 const struct txn_command *c,
                                 struct buf *reply);
+void session_redirect_deinit(struct session *session);
 /* Returns true if the subscriber may have gone on to another master while this node hung. */
 bool session_may_have_resubscribed(const struct session *session);
 

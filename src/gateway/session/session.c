@@ -56,7 +56,7 @@ void session_deinit(struct session *session)
     session_prepare_deinit(session);
     session_audit_free(&session->audited.waiting);
     session_audit_free(&session->audited.queued);
-    mem_free(session->redirect.told);
+    session_redirect_deinit(session);
     session_forget_password(session);
     session_forget_login(session);
     session_block_deinit(session);

@@ -72,8 +72,9 @@ struct session_pubsub {
 
 /* This decides whether a client in Cluster mode gets MOVED (cluster_mode.c). */
 struct session_redirect {
-    struct session_told *told; /* NULL before the first redirection */
-    uint64_t subscribed_us;    /* the topology's time when it began to have shard channels */
+    struct session_told *told;       /* NULL before the first redirection */
+    struct session_refused *refused; /* NULL unless a subscription has been refused */
+    uint64_t subscribed_us;          /* the topology's time when it began to have shard channels */
     bool is_pipelined; /* The front says that the offered command has arrived with others. */
     bool has_pipelined;
     bool needs_map;      /* It has asked about the cluster, or for the keys of this master. */

@@ -89,6 +89,7 @@ void topology_place(struct topology *t,
         master = stand_in(t, group, replicas, replica_count);
     }
     set_master(t, g, master, master == leader);
+    g->lacks_leader = leader == 0;
 }
 
 uint64_t topology_own_bands(const struct topology *t)
@@ -259,6 +260,7 @@ static void settle(struct topology *t)
 void topology_finish(struct topology *t)
 {
     struct topology_ranges ranges;
+    t->down_us = t->why_down != NULL ? t->now_us : t->down_us;
     note_parts(t);
     /* An older build lists the keys of a spare slot at the master of its group. */
     list_ranges(t, t->has_homes, &ranges);
@@ -285,6 +287,17 @@ uint32_t topology_redirect(const struct topology *t, uint16_t slot)
     bool is_settled =
         g->is_first_choice && t->now_us >= since_us + TOPOLOGY_SETTLED_US + t->news_us;
     return g->master != t->self && is_settled && resident(t, slot) == 0 ? g->master : 0;
+}
+
+/*
+ * The others have chosen a stand-in while this node hung, was cut off or had not started. Each side
+ * keeps its choice until the group has a leader. A woken leader takes a moment to step down.
+ */
+bool topology_is_disputed(const struct topology *t, uint16_t slot)
+{
+    const struct topology_part *g = topology_part_of(t, slot);
+    return g->master == t->self && g->lacks_leader && resident(t, slot) == 0 &&
+           g->since_us < MAX(t->woke_us, t->down_us) + TOPOLOGY_SETTLED_US + t->news_us;
 }
 
 /* A node stands in for all others at its start, and has forgotten what it had before that. */

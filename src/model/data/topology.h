@@ -46,6 +46,7 @@ struct topology_part {
     uint32_t master;      /* Invariant: a listed node, or 0 if the last update had no such part. */
     bool is_first_choice; /* The master is the leader, or the band's own replica. */
     uint64_t since_us;    /* when either last changed */
+    bool lacks_leader;    /* This node knows of none. */
 };
 
 /* Each home slot may cut a group's range into three. */
@@ -89,6 +90,7 @@ struct topology {
     bool has_departed;
     uint64_t epoch;      /* the highest of any node */
     uint64_t changed_us; /* when any slot last changed its master */
+    uint64_t down_us;    /* when it last had a `why_down`, or 0 */
     struct topology_slot {
         uint32_t master;
         uint64_t changed_us;
@@ -120,6 +122,9 @@ uint64_t topology_own_bands(const struct topology *t);
 void topology_ranges(const struct topology *t, struct topology_ranges *out);
 /* Returns the other node that clients should use for the slot, or 0 if this one will do. */
 uint32_t topology_redirect(const struct topology *t, uint16_t slot);
+
+/* Returns true if this node has kept the slot from an absence, so that another may have it too. */
+bool topology_is_disputed(const struct topology *t, uint16_t slot);
 
 /* Returns true if clients may still take this node for the slot's master (SLOTS-9). */
 bool topology_is_former(const struct topology *t, uint16_t slot);

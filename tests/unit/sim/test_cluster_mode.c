@@ -129,6 +129,68 @@ TEST(a_woken_node_takes_no_subscriber_that_another_master_keeps)
     testbed_destroy(t);
 }
 
+static void subscribe_as_ioredis(struct testbed *t, struct testbed_client *c, unsigned machine)
+{
+    testbed_connect(t, c, machine, SIM_PORT_CLUSTER);
+    testbed_await(c);
+    call(c, "CLIENT SETINFO LIB-NAME ioredis;CLIENT SETNAME ioredis-cluster(ssubscriber)");
+    testbed_add(c, bytes_of_text("SSUBSCRIBE a"));
+    testbed_flush(c);
+}
+
+/* Of the group's three replicas one hangs, and the other two cannot reach each other. */
+TEST(a_woken_node_takes_no_subscriber_however_long_the_election_lasts)
+{
+    struct testbed *t = start(4);
+    testbed_grow(t, 5);
+    testbed_run_for(t, 2 * TOPOLOGY_SETTLED_US);
+    uint16_t slot = slot_of_key(bytes_of_text("a"));
+    unsigned woken = master_of_a(t);
+    const struct node *node = t->machines[woken].node;
+    const uint32_t *replicas = node->groups[node->slots.owners[slot]].nodes;
+    unsigned at = replicas[0] == woken + 1 ? 0 : replicas[1] == woken + 1 ? 1 : 2;
+    unsigned other = replicas[(at + 1) % 3] - 1;
+    sim_env_pause(&t->machines[replicas[(at + 2) % 3] - 1], 60 * SECOND_US);
+    sim_env_pause(&t->machines[woken], 4 * SECOND_US);
+    sim_network_cut(&t->network, woken, other);
+    sim_network_cut(&t->network, other, woken);
+    testbed_run_for(t, 4 * SECOND_US);
+    struct testbed_client refused;
+    subscribe_as_ioredis(t, &refused, woken);
+    refused.errors_allowed = 1;
+    testbed_await(&refused);
+    CHECK_EQ(refused.errors_allowed, 0u);
+
+    /* The dispute lasts, but does not disturb the connection, or the master that has stayed. */
+    testbed_run_for(t, 10 * SECOND_US);
+    call(&refused, "PING");
+    CHECK(view_of(t, woken)->why_down == NULL);
+    CHECK(slot_set_has(&view_of(t, woken)->own, slot));
+    CHECK(slot_set_has(&view_of(t, other)->own, slot));
+    CHECK_EQ(pubsub_topic_count(node->pubsub, TOPIC_SHARD_CHANNEL), 0u);
+    struct testbed_client c;
+    subscribe_as_ioredis(t, &c, other);
+    testbed_await(&c);
+    testbed_hang_up(&c);
+
+    refused.closes_awaited = 1;
+    sim_network_uncut(&t->network, woken, other);
+    sim_network_uncut(&t->network, other, woken);
+    const struct topology_part *part = topology_part_of(view_of(t, woken), slot);
+    for (uint64_t us = 0; !part->is_first_choice && us < TESTBED_PATIENCE_US; us += MS_US) {
+        testbed_run_for(t, MS_US);
+    }
+    /* The winner was a master all along, but the loser may not have let go of the client yet. */
+    subscribe_as_ioredis(t, &c, part->master - 1);
+    testbed_run_for(t, TOPOLOGY_OVERLAP_US / 2);
+    CHECK_EQ(c.awaited, 1u);
+    testbed_await(&c);
+    CHECK_EQ(refused.closes_awaited, 0u);
+    testbed_hang_up(&refused);
+    testbed_hang_up(&c);
+    testbed_destroy(t);
+}
+
 TEST(moved_under_an_earlier_map_does_not_expose_a_slow_pipeline)
 {
     struct testbed *t = start(1);
