@@ -127,6 +127,12 @@ static bool needs_time(const struct clock *c, struct clock_bounds b)
            imaxabs(clamp(c->offset_ms, b) - c->offset_ms) > CLOCK_AGREEMENT_MS;
 }
 
+static bool would_step(const struct clock *c)
+{
+    return c->answer_count > c->members / 2 &&
+           imaxabs(clamp(c->offset_ms, bounds_of_majority(c)) - c->offset_ms) > CLOCK_CLOSE_MS;
+}
+
 static void follow_majority(struct clock *c)
 {
     struct clock_bounds b = bounds_of_majority(c);
@@ -257,7 +263,7 @@ static void begin_round(struct clock *c)
     c->round_ms = monotonic_ms(c);
     c->members = 1;
     c->awaited = c->answer_count = 0;
-    c->has_older = false;
+    c->has_older = c->has_newcomer = false;
     add_answer(c, (struct clock_bounds){c->wall_offset_ms, c->wall_offset_ms});
     for (uint32_t node = 1; node <= LIMIT_NODES; node++) {
         enum clock_peer peer =
@@ -325,6 +331,7 @@ void clock_turn(struct clock *c)
 void clock_connected(struct clock *c, uint32_t node)
 {
     if (c->is_running) {
+        c->has_newcomer = true;
         ask(c, node, c->options.peer(c->options.owner, node));
         decide(c);
     }
@@ -359,6 +366,11 @@ static void take_answer(struct clock *c, uint32_t node, const struct clock_messa
         return;
     }
     add_answer(c, (struct clock_bounds){m->wall_ms - now_ms, m->wall_ms - m->asked_ms});
+    /* A node that has just started does not know whether its clock has stepped meanwhile. */
+    if (c->has_newcomer && would_step(c)) {
+        begin_round(c);
+        return;
+    }
     decide(c);
 }
 

@@ -92,9 +92,10 @@ struct clock {
     int64_t round_length_ms;
     int64_t round_ms;    /* when the round began */
     int64_t patience_ms; /* when the wait for a majority ends; 0 while no other node answers */
-    uint32_t members;    /* Like the next three, this is counted anew for each round. */
+    uint32_t members;    /* Like the next four, this is counted anew for each round. */
     uint32_t awaited;    /* questions without an answer */
     bool has_older;
+    bool has_newcomer;     /* A node has connected during this round, and may have started in it. */
     uint32_t answer_count; /* including this node's own */
     bool is_running;
     bool has_warned;  /* The log says that too few members answer. */

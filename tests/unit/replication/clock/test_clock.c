@@ -140,6 +140,27 @@ TEST(clocks_that_are_wrong_in_turn_are_no_majority)
     end();
 }
 
+/* Node 3 boots with a wrong clock after that of node 2 has been set right. */
+TEST(a_clock_that_boots_wrong_does_not_join_an_earlier_answer)
+{
+    for (int64_t later_ms = 0; later_ms <= HOUR_MS; later_ms += HOUR_MS) {
+        begin(3, 2, 0);
+        answer(2, 0);
+        fake_env_advance(&env, CLOCK_ROUND_MS);
+        answer(2, HOUR_MS);
+        fake_env_advance(&env, 100);
+        peers[3] = CLOCK_PEER_UP;
+        clock_connected(&node, 3);
+        answer(3, HOUR_MS);
+        CHECK_EQ(time_error_ms(), 0);
+        /* If both are still ahead when they are asked again, they are a majority. */
+        answer(2, later_ms);
+        answer(3, HOUR_MS);
+        CHECK_EQ(time_error_ms(), later_ms);
+        end();
+    }
+}
+
 TEST(slow_answers_move_nothing)
 {
     begin(3, 3, 0);
