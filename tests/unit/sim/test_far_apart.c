@@ -171,6 +171,22 @@ TEST(a_script_over_groups_gets_its_turn_beside_writers)
     }
 }
 
+/* The first group's leader has only short links, so its reservations are short (HOLD-4). */
+TEST(a_reservation_outlasts_a_link_that_its_leader_does_not_know)
+{
+    begin(&layouts[0], 16);
+    unsigned middle = testbed_leader(bed, 1);
+    for (unsigned i = 1; i < NODES; i++) {
+        sim_network_set_link(&bed->network, middle, (middle + i) % NODES, trip_us / 8, 0);
+    }
+    testbed_run_for(bed, 60 * SECOND_US);
+    CHECK_EQ(testbed_leader(bed, 1), middle);
+    repeat(connect_to(middle), with_keys("INCR", 1, 1, ""));
+    struct actor *a = connect_to((middle + 1) % NODES);
+    CHECK_TRIPS(ask(a, with_keys(INCREMENTS " 16", 1, 16, "")), 28);
+    end();
+}
+
 /* Each node has scripts that lock two databases, and two want the same keys (PIECE-11). */
 static void run_beside_database_locks(unsigned rival_groups)
 {

@@ -9,10 +9,8 @@
 #include "gateway/txn/internal.h"
 #include "shard/txn/reservations.h"
 
+/* This does not grow with the distance, as the leader's links may be far shorter than ours. */
 #define PERIOD_MS (RESERVATION_MS / 2u)
-/* The leader's longest round trip is at least half of this node's, so its reservation outlasts it.
- */
-#define PERIOD_TRIPS (RESERVATION_TRIPS / 2u - 1u)
 /* An attempt renews for at most so many round trips. Within one zone that is less than a period. */
 #define RENEWED_TRIPS_MAX 64u
 /* It also stops after this fraction of the request timeout, for the sake of the waiting writes. */
@@ -77,11 +75,10 @@ static void on_due(struct txn_due *due);
 static void await_period(struct txn *t)
 {
     struct txn_manager *m = t->m;
-    uint64_t period_ms = env_patience_ms(m->env, PERIOD_MS, PERIOD_TRIPS);
     uint64_t most_ms = env_patience_ms(m->env, 0, RENEWED_TRIPS_MAX);
     uint64_t held_ms = (env_now_us(m->env) - t->reserved_us) / MS_US;
-    if (held_ms + period_ms <= MIN(most_ms, txn_contended_timeout_ms(m) / TIMEOUT_DIVISOR)) {
-        txn_due_set(m, &t->renewal_due, on_due, period_ms);
+    if (held_ms + PERIOD_MS <= MIN(most_ms, txn_contended_timeout_ms(m) / TIMEOUT_DIVISOR)) {
+        txn_due_set(m, &t->renewal_due, on_due, PERIOD_MS);
     }
 }
 
