@@ -27,6 +27,9 @@ static void ask_for_turn(struct routine *routine)
         (!bytes_to_i64(routine->call.value.text, &last_ms) || last_ms < now_ms - TURNS_APART_MS)) {
         g->turn_ends_us = asked_us + (uint64_t)TURN_MS * MS_US;
     }
+    if (routine->all->is_stopped) {
+        return;
+    }
     /* Each try puts the others off, so two that wait must not keep the same pace. */
     routine_linger(routine, TURNS_APART_MS + env_random(env) % (2 * (uint64_t)TURNS_APART_MS));
 }
