@@ -426,6 +426,10 @@ static void heal(struct run *r)
     run_end_faults(r);
     workload_expect_answers(&r->workload);
     workload_expect_space(&r->workload, SPACE_PATIENCE_US);
+    /* Healing does not hasten a retransmission, which may hold up a link for seconds. */
+    if (r->network.late_until_us > r->world.now_us + CALM_US) {
+        run_for(r, r->network.late_until_us - r->world.now_us);
+    }
     run_for(r, world_paced(&r->world, CALM_US));
     run_expect(r, is_refused, REFUSE_PATIENCE_US, "an emptied node did not refuse to go on");
     run_expect(r, has_operations, OPERATIONS_PATIENCE_US, "clients got too few answers");
