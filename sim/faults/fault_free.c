@@ -12,6 +12,8 @@
  */
 #define PROMPT_TRIPS 24u
 #define RIVAL_TRIPS 8u
+/* Under lag that pop may wait for apply in each of two groups, in each of those three stages. */
+#define PROMPT_LAGS 6u
 
 struct span {
     uint64_t from_us;
@@ -85,6 +87,9 @@ static void fire_sample(void *owner, void *item, uint64_t tag)
     } else if (is_fault_free) {
         buf_append(&w->spans, &(struct span){world->now_us, world->now_us}, sizeof(struct span));
     }
+    if (w->network->machines[0]->options.has_lag) {
+        w->lag_until_us = world->now_us + SAMPLE_US;
+    }
     w->changes = changes;
     w->was_fault_free = is_fault_free;
     world_schedule(world, SAMPLE_US, fire_sample, w, NULL, 0);
@@ -94,6 +99,7 @@ uint64_t fault_free_for(const struct fault_free *w, uint64_t from_us, uint64_t u
 {
     unsigned trips = PROMPT_TRIPS + w->more_rivals * RIVAL_TRIPS;
     us += us > 0 ? world_trips_us(w->network->world, trips) : 0;
+    us += us > 0 && from_us < w->lag_until_us ? PROMPT_LAGS * SIM_LAG_US : 0;
     const struct span *spans = (const void *)w->spans.data;
     for (size_t i = 0; i < w->spans.size / sizeof spans[0]; i++) {
         uint64_t start_us = MAX(spans[i].from_us, from_us);

@@ -15,6 +15,7 @@ struct fault_free {
     struct buf spans;      /* struct span */
     uint64_t changes;      /* faults and changes of leaders, as of the last sample */
     uint64_t memory_holds; /* waits of clients for memory, likewise */
+    uint64_t lag_until_us; /* Lag comes and goes up to this time, and so ends no period. */
     bool was_fault_free;
 };
 
@@ -23,7 +24,7 @@ void fault_free_deinit(struct fault_free *w);
 void fault_free_start(struct fault_free *w);
 /*
  * Returns when a fault-free period has first lasted for `us` after from_us, or UINT64_MAX. Unless
- * `us` is 0, the round trips of one command are added to it.
+ * `us` is 0, the round trips of one command are added to it, and its waits for a lagging apply.
  */
 uint64_t fault_free_for(const struct fault_free *w, uint64_t from_us, uint64_t us);
 /* Returns whether the machines and the links between them are well now, ignoring one machine. */

@@ -22,6 +22,8 @@
 #ifndef SIM_GROUPS_MAX
 #define SIM_GROUPS_MAX 40u
 #endif
+/* With `has_lag`, apply nearly stops for so long in each period of twice this length. */
+#define SIM_LAG_US (450 * MS_US)
 #define SIM_NAME_BYTES 16
 #define SIM_TEXT_BYTES 256
 

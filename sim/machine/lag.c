@@ -6,8 +6,7 @@
 #include "shard/shard_internal.h"
 #include "sim/machine/internal.h"
 
-#define PERIOD_US (900 * MS_US)
-#define LAG_US (450 * MS_US)
+#define PERIOD_US (2 * SIM_LAG_US)
 /* One of so many steps is taken all the same, so that both lanes are at work. */
 #define TRICKLE 24u
 
@@ -20,7 +19,7 @@ static bool lags(const struct shard *s)
 {
     const struct sim_env *e = sim_env_of(s->env);
     return e->options.has_lag && s->options.group != 0 && shard_may_pause(s) &&
-           (e->world->now_us + prng_mix(e->world->seed + e->index)) % PERIOD_US < LAG_US;
+           (e->world->now_us + prng_mix(e->world->seed + e->index)) % PERIOD_US < SIM_LAG_US;
 }
 
 enum status sim_lag_await_turn(struct shard *s)
