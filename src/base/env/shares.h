@@ -20,6 +20,7 @@ enum share {
     SHARE_BUFFERS = 8,         /* the default of --buffer-memory */
     SHARE_WRITE_BUFFER = 64,   /* rows that wait for a write-back */
     SHARE_MEMTABLE = 64,       /* A larger write-back is flushed before the next. */
+    SHARE_LEVEL_0 = 32,        /* the largest block of each table in RocksDB's level 0 */
     SHARE_NEW_ENTRIES = 64,    /* applied entries that wait for a write-back */
     SHARE_KEPT_ENTRIES = 32,   /* entries that stay after it, for followers */
     SHARE_PINNED_ENTRIES = 32, /* entries behind snapshots, unless they are spooled */

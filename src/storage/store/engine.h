@@ -199,6 +199,7 @@ struct store_rocks_options {
     uint64_t table_bytes;    /* size of a compacted table; 0: derived from room_bytes */
     uint64_t room_bytes;     /* free space that a compaction should fit into; 0: no limit */
     uint64_t flushed_bytes;  /* A larger batch is flushed before its write returns; 0: none is. */
+    uint64_t held_bytes;     /* for the largest block of each table in level 0; 0: no limit */
     /* This many tables stay open, plus a few during compaction. 0 means STORE_FILES_MAX. */
     uint32_t open_files;
     bool is_temporary; /* The store is read once and discarded, so no table is ever rewritten. */

@@ -495,7 +495,9 @@ __attribute__((always_inline)) static inline void warm_cpu_cache(const struct om
     }
 }
 
-static void add_rows(rocksdb_writebatch_t *b, const struct omap *rows)
+static void add_rows(rocksdb_writebatch_t *b,
+                     const struct omap *rows,
+                     struct rocks_written *written)
 {
     struct omap_item *items = omap_items(rows); /* Sorted rows are written faster. */
     for (size_t i = 0; i < rows->count; i++) {
@@ -506,6 +508,8 @@ static void add_rows(rocksdb_writebatch_t *b, const struct omap *rows)
         if (items[i].value == NULL) {
             rocksdb_writebatch_delete(b, chars(items[i].key), items[i].key.size);
         } else {
+            uint64_t size = items[i].value->size;
+            written->row_bytes_max = MAX(written->row_bytes_max, size);
             put(b, items[i].key, items[i].value);
         }
     }
@@ -599,15 +603,16 @@ static enum status rocks_write(struct store_engine *base, const struct store_bat
     for (size_t at = 0; store_drops_next(batch->drops, &at, &from, &to);) {
         rocksdb_writebatch_delete_range(b, chars(from), from.size, chars(to), to.size);
     }
-    add_rows(b, batch->rows);
+    struct rocks_written written = {.bytes = store_batch_bytes(batch)};
+    add_rows(b, batch->rows, &written);
     if (batch->derived != NULL) {
-        add_rows(b, batch->derived);
+        add_rows(b, batch->derived, &written);
     }
     char *failure = write_batch(e, b);
     rocksdb_writebatch_destroy(b);
     if (failure == NULL) {
         flush_if_large(e, batch);
-        rocks_adapt(e);
+        rocks_adapt(e, written);
     }
     return settle_write(e, failure);
 }
@@ -762,7 +767,7 @@ enum status store_engine_rocks_create(const struct store_rocks_options *options,
     char *failure = NULL;
     e->db = rocksdb_open(e->options, options->dir, &failure);
     if (failure == NULL && !options->is_temporary) {
-        rocks_adapt(e);
+        rocks_adapt(e, (struct rocks_written){0});
         failure = rocks_compact_start(e);
     }
     if (failure != NULL) {

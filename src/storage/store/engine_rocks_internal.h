@@ -21,11 +21,32 @@ struct rocks_growth {
     uint64_t flushed_bytes;
     uint64_t table_bytes;
     uint64_t table_bytes_max;
-    bool is_partitioned;         /* Filters and indexes of new tables are. */
-    uint64_t errors_before_debt; /* RocksDB had so many when level 0 was last small. */
-    bool is_stuck;               /* It has had more since, so writes are not delayed. */
-    bool is_at_rest;             /* Level 0 is compacted early. */
+    bool is_partitioned; /* Filters and indexes of new tables are. */
     _Atomic bool is_cold;
+};
+
+/* So many tables in level 0 start a compaction, delay writes, and stop them. */
+struct rocks_triggers {
+    unsigned compact;
+    unsigned slow;
+    unsigned stop;
+};
+
+struct rocks_level_0 {
+    struct rocks_triggers triggers; /* as RocksDB has them now */
+    uint64_t held_bytes;
+    uint64_t row_bytes_max;      /* of the largest row that may still be in this level */
+    uint64_t bytes_since;        /* written since the last row of at least half that size */
+    _Atomic unsigned tables_max; /* So many fit into held_bytes. */
+    unsigned tables;             /* at the last write, if tables_max is lower than usual */
+    unsigned older_tables;       /* So many of those are older than the large rows. */
+    uint64_t errors_before_debt; /* RocksDB had so many when this level was last small. */
+};
+
+/* This describes a batch that has been written. */
+struct rocks_written {
+    uint64_t bytes;
+    uint64_t row_bytes_max;
 };
 
 /* This tells whether the loop's reads from some place succeed. */
@@ -65,6 +86,7 @@ struct engine_rocks {
     bool makes_way;          /* It must start none, for lack of space. */
     uint64_t errors_seen;    /* its background errors when resume_compactions last lifted one */
     struct rocks_growth growth;
+    struct rocks_level_0 level_0;
 };
 
 static inline struct engine_rocks *rocks_of(struct store_engine *e)
@@ -96,9 +118,18 @@ unsigned rocks_tables_at(struct engine_rocks *e, int level);
 void rocks_options_init(struct engine_rocks *e, const struct store_rocks_options *from);
 /* The option takes effect even if RocksDB fails to note it in its files, which we never read. */
 void rocks_set_option(struct engine_rocks *e, const char *name, const char *value);
-/* Fits the options to the size of the store. It may block. */
-void rocks_adapt(struct engine_rocks *e);
+void rocks_set_options(struct engine_rocks *e,
+                       int count,
+                       const char *const names[],
+                       const char *const values[]);
+/* Fits the options to the size of the store and of its rows. It may block. */
+void rocks_adapt(struct engine_rocks *e, struct rocks_written written);
 void rocks_rewrite(struct store_engine *base);
+
+/* The triggers in e->options must be set. They remain the usual ones. */
+void rocks_level_0_init(struct engine_rocks *e, const struct store_rocks_options *from);
+/* The caller has set is_steered. */
+void rocks_level_0_adapt(struct engine_rocks *e, struct rocks_written written);
 
 /* Call this when a write or sync got NO_SPACE. It pauses compactions until rocks_compact. */
 void rocks_make_way(struct engine_rocks *e);

@@ -2,7 +2,6 @@
 #include <inttypes.h>
 #include <stdatomic.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "base/assert.h"
 #include "storage/store/engine_rocks_internal.h"
@@ -31,8 +30,6 @@
 #define LEVEL_0_TABLES_MIN 8u
 #define LEVEL_0_TABLES_SLOW 64
 #define LEVEL_0_TABLES_STOP 96
-/* A read asks the filter of each table there. So at rest, this many start a compaction. */
-#define LEVEL_0_TABLES_AT_REST 4
 /* On blocks of BLOCK_BYTES, higher levels of Zstandard mostly cost time. */
 #define ZSTD_LEVEL 1
 /*
@@ -209,15 +206,24 @@ void rocks_options_init(struct engine_rocks *e, const struct store_rocks_options
     e->cache = cache_create(e->growth.cache_bytes);
     set_tables(options, e->cache);
     set_levels(e, from);
+    rocks_level_0_init(e, from);
 }
 
 /* ---- growth ---------------------------------------------------------------------------------- */
 
-void rocks_set_option(struct engine_rocks *e, const char *name, const char *value)
+void rocks_set_options(struct engine_rocks *e,
+                       int count,
+                       const char *const names[],
+                       const char *const values[])
 {
     char *failure = NULL;
-    rocksdb_set_options(e->db, 1, &name, &value, &failure);
+    rocksdb_set_options(e->db, count, names, values, &failure);
     rocksdb_free(failure);
+}
+
+void rocks_set_option(struct engine_rocks *e, const char *name, const char *value)
+{
+    rocks_set_options(e, 1, &name, &value);
 }
 
 /*
@@ -263,53 +269,7 @@ static void adapt_cache(struct engine_rocks *e, uint64_t disk_bytes)
     adapt_format(e, wanted, disk_bytes);
 }
 
-unsigned rocks_tables_at(struct engine_rocks *e, int level)
-{
-    char name[64];
-    (void)snprintf(name, sizeof name, "rocksdb.num-files-at-level%d", level);
-    char *text = rocksdb_property_value(e->db, name);
-    unsigned tables = text != NULL ? (unsigned)strtoul(text, NULL, 10) : 0;
-    rocksdb_free(text);
-    return tables;
-}
-
-/*
- * RocksDB delays writes more and more, so that compactions of level 0 catch up. Those that fail for
- * lack of space never do, and clients would time out on a disk that does not count as full yet.
- * Without the delay, the writes soon reach the reserve, and are refused.
- */
-static void adapt_delays(struct engine_rocks *e)
-{
-    struct rocks_growth *g = &e->growth;
-    int slow = rocksdb_options_get_level0_slowdown_writes_trigger(e->options);
-    int stop = rocksdb_options_get_level0_stop_writes_trigger(e->options);
-    uint64_t errors = rocks_errors(e);
-    if (errors == g->errors_before_debt) {
-        return;
-    }
-    bool is_stuck = rocks_tables_at(e, 0) >= (unsigned)slow / 2;
-    g->errors_before_debt = is_stuck ? g->errors_before_debt : errors;
-    if (is_stuck != g->is_stuck) {
-        char text[24];
-        g->is_stuck = is_stuck;
-        (void)snprintf(text, sizeof text, "%d", is_stuck ? stop : slow);
-        rocks_set_option(e, "level0_slowdown_writes_trigger", text);
-    }
-}
-
-static void adapt_level_0(struct engine_rocks *e)
-{
-    int usual = rocksdb_options_get_level0_file_num_compaction_trigger(e->options);
-    if (usual > LEVEL_0_TABLES_AT_REST && e->growth.is_at_rest != e->base.is_at_rest) {
-        char text[24];
-        e->growth.is_at_rest = !e->growth.is_at_rest;
-        int tables = e->growth.is_at_rest ? LEVEL_0_TABLES_AT_REST : usual;
-        (void)snprintf(text, sizeof text, "%d", tables);
-        rocks_set_option(e, "level0_file_num_compaction_trigger", text);
-    }
-}
-
-void rocks_adapt(struct engine_rocks *e)
+void rocks_adapt(struct engine_rocks *e, struct rocks_written written)
 {
     struct rocks_growth *g = &e->growth;
     if (atomic_exchange(&e->is_steered, true)) {
@@ -327,8 +287,7 @@ void rocks_adapt(struct engine_rocks *e)
         (void)snprintf(text, sizeof text, "%" PRIu64, g->table_bytes);
         rocks_set_option(e, "target_file_size_base", text);
     }
-    adapt_level_0(e);
-    adapt_delays(e);
+    rocks_level_0_adapt(e, written);
     adapt_cache(e, bytes);
     atomic_store(&e->is_steered, false);
 }

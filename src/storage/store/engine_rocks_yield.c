@@ -3,6 +3,8 @@
  * memtable or a table, RocksDB asks the prefix extractor whether its key has a prefix, and does not
  * hold its mutex meanwhile. Ours says that no key has one, so filters and seeks stay as they are.
  */
+#include <stdatomic.h>
+
 #include "base/assert.h"
 #include "base/yield.h"
 #include "storage/store/engine_rocks_internal.h"
@@ -22,7 +24,8 @@ static unsigned share_for_debt(void *engine)
     uint64_t pending = rocks_property(&e->base, "rocksdb.estimate-pending-compaction-bytes");
     int trigger = rocksdb_options_get_level0_file_num_compaction_trigger(e->options);
     int slow = rocksdb_options_get_level0_slowdown_writes_trigger(e->options);
-    uint64_t urgent = MIN(MAX(LEVEL_0_TABLES_URGENT, 2 * (uint64_t)trigger), (uint64_t)slow / 2);
+    uint64_t delaying = MIN((uint64_t)slow, atomic_load(&e->level_0.tables_max));
+    uint64_t urgent = MIN(MAX(LEVEL_0_TABLES_URGENT, 2 * (uint64_t)trigger), delaying / 2);
     /* A compaction begins only with some tables, so the first few count for little. */
     return MAX(yield_share_for(tables * tables, urgent * urgent),
                yield_share_for(pending, PENDING_BYTES_URGENT));

@@ -24,6 +24,7 @@ store_lib = static_library(
         'engine_rocks_filter.cc',
         'engine_rocks_flush.cc',
         'engine_rocks_formats.cc',
+        'engine_rocks_level_0.c',
         'engine_rocks_options.c',
         'engine_rocks_orphans.c',
         'engine_rocks_tables.cc',

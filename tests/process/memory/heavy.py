@@ -91,10 +91,10 @@ def values(cluster: Cluster, size: int, writers: int, readers: int) -> None:
     at_once(cluster, 3, lambda _: [[("MGET", *(f"large:{i}" for i in range(writers)))]])
 
 
-def elements(cluster: Cluster, count: int) -> None:
+def elements(cluster: Cluster, count: int, readers: int = 0) -> None:
     value = NOISE[: figure(cluster.nodes[0], "element_bytes_max")]
     at_once(cluster, 3, lambda i: ([("HSET", f"h:{k}", "f", value)] for k in range(i, count, 3)))
-    at_once(cluster, 2 * count, lambda i: [[("HGET", f"h:{i % count}", "f")]])
+    at_once(cluster, readers or 2 * count, lambda i: [[("HGET", f"h:{i % count}", "f")]])
 
 
 def copies(cluster: Cluster) -> None:

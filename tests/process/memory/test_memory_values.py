@@ -20,5 +20,17 @@ def test_the_largest_values_of_16_groups_fit_into_256_mib() -> None:
         heavy.crash(cluster)
 
 
+@long("src/storage/store/engine_rocks_level_0")
+def test_many_of_the_largest_elements_fit_into_256_mib() -> None:
+    """Each is a block, and there are enough of them to fill the first level of the store."""
+    with contained([256] * 3, groups=16) as cluster:
+        heavy.elements(cluster, 150, readers=48)
+        heavy.crash(cluster)
+
+
 if __name__ == "__main__":
-    run([test_the_largest_values_of_16_groups_fit_into_256_mib], 900)
+    tests = [
+        test_the_largest_values_of_16_groups_fit_into_256_mib,
+        test_many_of_the_largest_elements_fit_into_256_mib,
+    ]
+    run(tests, 900)

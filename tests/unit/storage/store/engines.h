@@ -34,6 +34,7 @@ struct place {
     uint64_t cache_bytes;
     uint64_t table_bytes; /* 0: as usual */
     uint64_t room_bytes;  /* 0: no limit */
+    uint64_t held_bytes;  /* 0: no limit */
     const struct cipher_key *data_key;
 };
 
@@ -123,6 +124,7 @@ static inline enum status place_try_open(struct place *p, struct store_engine **
                                                   p->cache_bytes / 2 / STORE_MEMTABLES,
                                               .table_bytes = p->table_bytes,
                                               .room_bytes = p->room_bytes,
+                                              .held_bytes = p->held_bytes,
                                               .data_key = p->data_key};
         struct error error;
         return store_engine_rocks_create(&options, out_engine, &error);

@@ -1,4 +1,4 @@
-/* These tests make RocksDB delay and stop writes, by tables in level 0 that it does not compact. */
+/* These tests make RocksDB delay and stop writes, by the number of tables in level 0. */
 #include <pthread.h>
 #include <stdatomic.h>
 #include <time.h>
@@ -120,6 +120,48 @@ TEST(a_delay_that_turns_into_a_stop_keeps_writes_outside)
     rocks_set_option(e, "level0_stop_writes_trigger", "30");
     check_written(engine, writers);
     CHECK_EQ(is_stopped, 1);
+    engine->ops->destroy(engine);
+    place_deinit(&place);
+}
+
+/* Returns the most tables that level 0 has had. Each of these rows gets a table of its own. */
+static unsigned write_tables(struct store_engine *engine, unsigned count, size_t row_bytes)
+{
+    unsigned most = 0;
+    for (unsigned i = 0; i < count; i++) {
+        fill(engine, 0, 1, row_bytes);
+        CHECK_EQ(engine->ops->sync(engine), STATUS_OK);
+        unsigned tables = rocks_tables_at(rocks_of(engine), 0);
+        most = MAX(most, tables);
+    }
+    return most;
+}
+
+TEST(a_large_row_behind_many_small_tables_stops_no_write)
+{
+    struct place place;
+    place_init(&place, ENGINE_ROCKS);
+    place.held_bytes = 1 * MIB;
+    struct store_engine *engine = place_open(&place);
+    struct engine_rocks *e = rocks_of(engine);
+    rocks_set_option(e, "disable_auto_compactions", "true"); /* The tables must stay to count. */
+    CHECK_EQ(write_tables(engine, 10, KIB), 10);
+    CHECK_EQ(write_tables(engine, 1, 256 * KIB), 11);
+    CHECK_EQ(e->level_0.triggers.compact, 2);
+    CHECK_EQ(e->level_0.triggers.stop, 13);
+    engine->ops->destroy(engine);
+    place_deinit(&place);
+}
+
+TEST(large_rows_keep_level_0_small_until_they_have_left_it)
+{
+    struct place place;
+    place_init(&place, ENGINE_ROCKS);
+    place.held_bytes = 1 * MIB;
+    struct store_engine *engine = place_open(&place);
+    CHECK(write_tables(engine, 12, 256 * KIB) <= 4);
+    fill(engine, 0, 5 * KIB, KIB); /* This is more than four memtables. */
+    CHECK(write_tables(engine, 12, KIB) > 4);
     engine->ops->destroy(engine);
     place_deinit(&place);
 }
