@@ -160,7 +160,8 @@ void roster_see_members(struct roster *r,
     unsigned count = node_group_members(leader->node, group, members);
     unsigned voters = 0;
     for (const struct node_member *m = members; m < members + count; m++) {
-        voters += m->is_voter ? 1 : 0;
+        /* A joint configuration counts as its old set, as its two sets never vote as one. */
+        voters += m->is_voter && m->side != ENGINE_INCOMING ? 1 : 0;
         check_match(r, group, m, seen[leader->index].term, seen);
         if (m->is_voter && m->id <= life_of(r, group, m->id)->destroyed_id) {
             world_fail(leader->world,
