@@ -229,13 +229,31 @@ static struct obstacle obstacle_of(struct shard *s, const struct txn_work *work)
     return o;
 }
 
-/* Once large transactions have outlasted an attempt to split, only the open ones go on. */
-static bool is_too_late_for_split(const struct shard *s, const struct txn_work *work)
+static bool has_prepared_piece(const struct shard *s, const struct txn_work *work)
 {
     struct txn_id head = txn_head_of(&work->id, work->piece);
     struct txn_id piece;
-    return s->split.hold != SPLIT_HOLDS_NONE && s->split.failures > 0 &&
-           !participant_next_piece(s->state.participant, &head, 0, &piece);
+    return participant_next_piece(s->state.participant, &head, 0, &piece);
+}
+
+static bool split_awaits_large(const struct shard *s)
+{
+    return s->split.hold != SPLIT_HOLDS_NONE && s->split.failures > 0;
+}
+
+/* Once large transactions have outlasted an attempt to split, only the open ones go on. */
+static bool is_too_late_for_split(const struct shard *s, const struct txn_work *work)
+{
+    return split_awaits_large(s) && !has_prepared_piece(s, work);
+}
+
+/*
+ * A transaction renews its pieces while it waits for a lock on a database, and so is open. It must
+ * not wait for the split, which waits for its end. Its lock gets a no instead (SPLIT-26).
+ */
+static bool split_turns_away(const struct shard *s, const struct txn_work *work)
+{
+    return split_awaits_large(s) && shard_locks_databases(work) && has_prepared_piece(s, work);
 }
 
 static bool must_yield(struct shard *s, const struct shard_command *c, uint32_t databases)
@@ -418,6 +436,9 @@ static bool must_wait(struct shard *s, const struct shard_request *r, const stru
     struct txn_work work = lock_queue_prepare_of(s, c->command);
     if ((work.flags & TXN_IS_SEQUENCED) != 0) {
         return sequenced_must_wait(s, &work);
+    }
+    if (split_turns_away(s, &work)) {
+        return false;
     }
     uint32_t databases = shard_any_database(shard_databases(s, c));
     if (cooldown_delays(s, &work, databases)) {

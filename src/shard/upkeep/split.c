@@ -110,6 +110,11 @@ void shard_split(struct shard *s, const struct split_order *order)
         a->hold = has_failed ? SPLIT_HOLDS_WRITES : SPLIT_HOLDS_VOTES;
         a->order = *order;
         lock_queue_update(s);
+        if (a->failures > 0) {
+            /* Large transactions that wait for a database are turned away now. */
+            lock_queue_wake(s);
+            lock_queue_release(s);
+        }
     }
 }
 

@@ -188,6 +188,38 @@ TEST(every_fifth_attempt_outlasts_a_large_transaction)
     stop();
 }
 
+static void ask_piece(struct ask *a, uint32_t piece, unsigned flags, const char *command)
+{
+    struct work k;
+    work_init(&k);
+    work_add(&k, 0, command);
+    k.work.flags = TXN_IS_LARGE | flags;
+    k.work.piece = piece;
+    ask_work(&parent, a, COMMAND_ID_TXNPREPARE, &k, 1 + piece);
+    work_deinit(&k);
+    world_settle(&parent);
+}
+
+TEST(an_open_transaction_that_awaits_a_database_gives_way_to_the_second_attempt)
+{
+    struct ask lock;
+    struct ask piece;
+    start();
+    check_prepare(&parent, 9, "SET a 1", TXN_STATE_YES, OK);
+    ask_piece(&lock, 1, TXN_WAITS_FOR_LOCKS, "DBSIZE");
+    ask_piece(&piece, 2, 0, "SET b 1");
+    check_answer(&piece, TXN_STATE_YES, OK);
+    for (unsigned i = 0; i < 2; i++) {
+        ask_split(&order);
+        CHECK_EQ(lock.reply.size, 0);
+        fake_env_advance(&parent.env, 500);
+        world_turn(&parent);
+    }
+    ask_split(&order);
+    check_answer(&lock, TXN_STATE_NO_CONFLICT, "");
+    stop();
+}
+
 TEST(no_split_while_pages_cross_the_border)
 {
     start();
