@@ -6,6 +6,7 @@
 #include "model/keyspace/budget.h"
 
 #define NUMBER_BYTES 4u
+#define NEIGHBOURS 16u
 /* A leaf has about this size after a split. A prefetch beyond a smaller page does no harm. */
 #define WARMED_BYTES (LIMIT_PAGE_BYTES / 2)
 
@@ -15,10 +16,61 @@ struct kept_page {
     struct blob *page;
 };
 
+/*
+ * This is a value of `more`: the changed ones among some pages with consecutive numbers. With a
+ * node for each page, walking and freeing the map would take almost half of the step that saves it.
+ */
+struct neighbours {
+    struct blob *pages[NEIGHBOURS];
+};
+
+_Static_assert(offsetof(struct blob, data) % _Alignof(struct neighbours) == 0,
+               "they lie in a blob");
+
+static struct neighbours *neighbours_in(struct blob *value)
+{
+    return (struct neighbours *)(void *)value->data;
+}
+
 static struct bytes key_of(uint32_t number, uint8_t out_key[NUMBER_BYTES])
 {
-    put_u32_be(out_key, number);
+    put_u32_be(out_key, number - number % NEIGHBOURS);
     return bytes_of(out_key, NUMBER_BYTES);
+}
+
+/* Returns the place of a page in p->more, or NULL if none of its neighbours is there either. */
+static struct blob **find_more(const struct pages *p, uint32_t number)
+{
+    uint8_t key[NUMBER_BYTES];
+    struct omap_item item;
+    bool is_there = p->more != NULL && omap_get(p->more, key_of(number, key), &item);
+    return is_there ? &neighbours_in(item.value)->pages[number % NEIGHBOURS] : NULL;
+}
+
+static struct blob **add_more(struct pages *p, uint32_t number)
+{
+    uint8_t key[NUMBER_BYTES];
+    struct blob *value = blob_create(sizeof(struct neighbours));
+    *neighbours_in(value) = (struct neighbours){0};
+    if (p->more == NULL) {
+        p->more = mem_alloc_zero(sizeof *p->more);
+    }
+    omap_put(p->more, key_of(number, key), value);
+    return &neighbours_in(value)->pages[number % NEIGHBOURS];
+}
+
+static void free_more(struct pages *p)
+{
+    const struct omap_node *at = NULL;
+    struct omap_item item;
+    while (omap_next(p->more, &at, &item)) {
+        for (uint32_t i = 0; i < NEIGHBOURS; i++) {
+            blob_unref(neighbours_in(item.value)->pages[i]);
+        }
+    }
+    omap_deinit(p->more);
+    mem_free(p->more);
+    p->more = NULL;
 }
 
 /* Returns the index of the page in p->few, or p->few_count. */
@@ -33,18 +85,16 @@ static uint32_t find_few(const struct pages *p, uint32_t number)
 
 static struct blob *find_changed(const struct pages *p, uint32_t number)
 {
-    uint8_t key[NUMBER_BYTES];
-    struct omap_item item;
     uint32_t i = find_few(p, number);
     if (i < p->few_count) {
         return p->few[i];
     }
-    return p->more != NULL && omap_get(p->more, key_of(number, key), &item) ? item.value : NULL;
+    struct blob **place = find_more(p, number);
+    return place != NULL ? *place : NULL;
 }
 
 static void put_changed(struct pages *p, uint32_t number, struct blob *page)
 {
-    uint8_t key[NUMBER_BYTES];
     uint32_t i = find_few(p, number);
     if (i < p->few_count) {
         blob_unref(p->few[i]);
@@ -53,10 +103,10 @@ static void put_changed(struct pages *p, uint32_t number, struct blob *page)
         p->few_numbers[i] = number;
         p->few[p->few_count++] = page;
     } else {
-        if (p->more == NULL) {
-            p->more = mem_alloc_zero(sizeof *p->more);
-        }
-        omap_put(p->more, key_of(number, key), page);
+        struct blob **place = find_more(p, number);
+        place = place != NULL ? place : add_more(p, number);
+        blob_unref(*place);
+        *place = page;
     }
 }
 
@@ -76,9 +126,7 @@ void pages_close(struct pages *p)
         blob_unref(p->few[--p->few_count]);
     }
     if (p->more != NULL) {
-        omap_deinit(p->more);
-        mem_free(p->more);
-        p->more = NULL;
+        free_more(p);
     }
     if (p->kept != NULL) {
         for (uint32_t i = 0; i < PAGES_AHEAD_MAX; i++) {
@@ -279,25 +327,38 @@ struct page_batch {
 };
 
 /* So many pages are not in the CPU cache. Loading some together lets the waits overlap. */
-static void save_more(struct pages *p)
+static void save_batch(struct pages *p, struct page_batch *b)
 {
     const struct view_ops *ops = p->view->ops;
+    if (ops->warm_pages != NULL && b->count == VIEW_WARMED_PAGES) {
+        ops->warm_pages(p->view, b->names);
+    }
+    for (unsigned i = 0; i < b->count; i++) {
+        ops->put_page(p->view, &b->names[i], blob_ref(b->pages[i]));
+    }
+    b->count = 0;
+}
+
+static void save_more(struct pages *p)
+{
     const struct omap_node *at = NULL;
     struct omap_item item;
-    struct page_batch b;
-    do {
-        for (b.count = 0; b.count < VIEW_WARMED_PAGES && omap_next(p->more, &at, &item);) {
-            b.names[b.count] = extent_page(&p->extent, get_u32_be(item.key.data));
-            b.pages[b.count++] = item.value;
-            __builtin_prefetch(item.value);
+    struct page_batch b = {.count = 0};
+    while (omap_next(p->more, &at, &item)) {
+        for (uint32_t i = 0; i < NEIGHBOURS; i++) {
+            struct blob *page = neighbours_in(item.value)->pages[i];
+            if (page == NULL) {
+                continue;
+            }
+            __builtin_prefetch(page);
+            b.names[b.count] = extent_page(&p->extent, get_u32_be(item.key.data) + i);
+            b.pages[b.count++] = page;
+            if (b.count == VIEW_WARMED_PAGES) {
+                save_batch(p, &b);
+            }
         }
-        if (ops->warm_pages != NULL && b.count == VIEW_WARMED_PAGES) {
-            ops->warm_pages(p->view, b.names);
-        }
-        for (unsigned i = 0; i < b.count; i++) {
-            ops->put_page(p->view, &b.names[i], blob_ref(b.pages[i]));
-        }
-    } while (b.count == VIEW_WARMED_PAGES);
+    }
+    save_batch(p, &b);
 }
 
 void pages_save(struct pages *p, const struct object *object)

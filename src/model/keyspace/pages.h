@@ -28,7 +28,7 @@ struct pages {
     uint32_t few_count; /* The first pages that were changed are in these arrays. */
     uint32_t few_numbers[PAGES_FEW];
     struct blob *few[PAGES_FEW];
-    struct omap *more;      /* page number → page, for all further ones; may be NULL */
+    struct omap *more;      /* It has all further ones, by their numbers; may be NULL. */
     struct kept_page *kept; /* is NULL without pages_keep */
     uint64_t charged_bytes;
     uint64_t budgeted_bytes; /* its part of budget.page_bytes */

@@ -67,7 +67,7 @@ void local_warm_pages(struct view *view, const struct page_name names[VIEW_WARME
     for (unsigned i = 0; i < VIEW_WARMED_PAGES; i++) {
         keys[i] = bytes_of(v->index_key.data + i * each, each);
     }
-    (void)store_warm_cpu_cache(v->store, keys, VIEW_WARMED_PAGES);
+    store_warm_for_puts(v->store, keys, VIEW_WARMED_PAGES);
 }
 
 void view_local_keep_page(struct view_local *v, const struct page_name *name, struct bytes row_key)

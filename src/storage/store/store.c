@@ -373,6 +373,16 @@ uint32_t store_trail_add(struct store *s,
     return cached;
 }
 
+void store_warm_for_puts(struct store *s, const struct bytes *keys, unsigned count)
+{
+    ensure(count <= STORE_PREFETCH_MAX);
+    uint64_t hashes[STORE_PREFETCH_MAX] = {0};
+    for (unsigned i = 0; i < count; i++) {
+        hashes[i] = omap_hash(keys[i], s->seed);
+    }
+    omap_prefetch(&s->active, hashes, count);
+}
+
 /* The tables of a short trail are still in the CPU cache. */
 void store_warm_cpu_cache_fully(struct store *s, const struct bytes *keys, unsigned count)
 {

@@ -259,6 +259,8 @@ MUST_CHECK enum status store_peek(struct store *s, struct bytes key, struct blob
 uint32_t store_warm_cpu_cache(struct store *s, const struct bytes *keys, unsigned count);
 /* Does that for the row cache too where a row is buffered, as store_forget_deleted looks there. */
 void store_warm_cpu_cache_fully(struct store *s, const struct bytes *keys, unsigned count);
+/* Loads only what store_put will touch, for rows that are replaced without being read. */
+void store_warm_for_puts(struct store *s, const struct bytes *keys, unsigned count);
 /*
  * Finds the first row with a key >= from that shares its first same_bytes bytes with from. This
  * prefix keeps a worker from scanning deleted rows beyond the range. Results, and the lifetime of
