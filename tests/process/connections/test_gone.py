@@ -6,6 +6,7 @@ somebody else writes next, through the same node, is there to stay. A client tha
 ends its input, gets everything run.
 """
 
+import re
 import socket
 import struct
 import time
@@ -19,9 +20,9 @@ WATCHDOG_SECONDS = 240
 GROUPS = 16
 # More than a node takes up of one connection: it has stopped to read the socket.
 ROUNDS = 20000
+WRITES_PER_SWEEP = 50
 ANSWERED = 50  # replies that a client has got before it dies
 NOTICE_SECONDS = 10.0
-RUN_SECONDS = 120.0  # for all that has arrived before a clean close, with 10,000 KEYS in turn
 WATCH_SECONDS = 1.0  # a pipeline that goes on writes hundreds of keys in that time
 IDLE_SECONDS = 1
 BIG_BYTES = 1 << 20
@@ -51,9 +52,11 @@ def over_groups(keys: list[str]) -> Iterator[Words]:
 
 
 def sweeps(keys: list[str]) -> Iterator[Words]:
-    for i in range(ROUNDS // 2):
-        yield "KEYS", "nothing*"
-        yield "SET", keys[i % len(keys)], "old"
+    """A KEYS costs more than all the writes up to the next, so one is mostly under way."""
+    for i, write in enumerate(writes(keys)):
+        if i % WRITES_PER_SWEEP == 0:
+            yield "KEYS", "nothing*"
+        yield write
 
 
 PIPELINES = {"set": writes, "exec": transactions, "mset": over_groups, "keys": sweeps}
@@ -81,6 +84,9 @@ class Mortal:
             self.client.read()
 
 
+Step = Callable[[Node, Mortal], None]
+
+
 def is_there(node: Node, mortal: Mortal) -> bool:
     with node.client() as client:
         return client.call("CLIENT", "LIST", "ID", mortal.id) != b""
@@ -100,6 +106,29 @@ def close(_node: Node, mortal: Mortal) -> None:
     mortal.client.close()
 
 
+def count_writes(node: Node) -> int:
+    with node.client() as client:
+        text = client.call("INFO", "commandstats")
+    return sum(map(int, re.findall(rb"cmdstat_m?set:calls=(\d+)", text)))
+
+
+def wait_gone(node: Node, mortal: Mortal) -> None:
+    wait_until(lambda: not is_there(node, mortal), NOTICE_SECONDS, f"{mortal.name} is gone")
+
+
+def wait_run(node: Node, mortal: Mortal) -> None:
+    """All that has arrived is run first. How long that takes depends on the machine and the build,
+    so only a standstill fails."""
+    while is_there(node, mortal):
+        before = count_writes(node)
+        time.sleep(WATCH_SECONDS / 4)
+        wait_until(
+            lambda: not is_there(node, mortal) or count_writes(node) > before,
+            NOTICE_SECONDS,
+            f"{mortal.name} goes on, or is gone",
+        )
+
+
 def kill(node: Node, mortal: Mortal) -> None:
     with node.client() as client:
         check_eq(client.call("CLIENT", "KILL", "ID", mortal.id), 1, "CLIENT KILL")
@@ -117,14 +146,14 @@ def check_stays(node: Node, mortals: list[Mortal]) -> None:
             check_eq(undone, [], "keys that a pipeline wrote after its client was gone")
 
 
-def check_way(way: Callable[[Node, Mortal], None], seconds: float = NOTICE_SECONDS) -> None:
+def check_way(way: Step, wait: Step = wait_gone) -> None:
     cluster = shared_cluster(GROUPS)
     node = cluster.nodes[1]
     mortals = [Mortal(node, name, commands) for name, commands in PIPELINES.items()]
     for mortal in mortals:
         way(node, mortal)
     for mortal in mortals:
-        wait_until(lambda: not is_there(node, mortal), seconds, f"{mortal.name} is gone")
+        wait(node, mortal)
     check_stays(node, mortals)
 
 
@@ -136,7 +165,7 @@ def test_reset():
 
 
 def test_closed_by_a_client_that_had_read_all():
-    check_way(close, RUN_SECONDS)
+    check_way(close, wait_run)
 
 
 def test_killed():
