@@ -152,6 +152,18 @@ def damaged(count, prefixes=("",)):
     return cluster
 
 
+def wait_rebuilt(cluster):
+    """The last node closes its connections and its port for that, so only its log can be asked."""
+    node = cluster.nodes[-1]
+    node.wait_said("rebuild data=")
+
+    def has_started():
+        return "ready listen=" in Path(node.output).read_text().partition("rebuild data=")[2]
+
+    wait_until(has_started, SETTLE_SECONDS, "a start")
+    cluster.wait_healthy()
+
+
 def with_damaged_head(count):
     """The start has just read that block. A long prefix ends the block of a head, so the middle one
     of three has a block that no group's read meets."""
@@ -172,8 +184,7 @@ def with_damaged_head(count):
 
 def test_a_scrub_meets_damage_in_the_head_of_an_index():
     cluster = with_damaged_head(3)
-    cluster.nodes[-1].wait_said("store_damaged")
-    cluster.wait_healthy()
+    wait_rebuilt(cluster)
     (alone,) = with_damaged_head(1).nodes
     wait_until(lambda: "store-damaged" in findings(alone), SETTLE_SECONDS, "the finding")
     check_eq(alone.call("GET", "key:7"), b"right", "a key of the only copy")
@@ -186,8 +197,7 @@ def test_the_build_of_an_index_meets_damage():
         return cluster
 
     cluster = with_index(3)
-    cluster.nodes[-1].wait_said("rebuild data=")
-    cluster.wait_healthy()
+    wait_rebuilt(cluster)
     wait_built(cluster.nodes[-1], "i")
     (alone,) = with_index(1).nodes
     wait_until(lambda: "store-damaged" in findings(alone), SETTLE_SECONDS, "the finding")
@@ -207,9 +217,7 @@ def test_a_node_with_a_damaged_table_rebuilds_itself():
     cluster = damaged(3)
     node = cluster.nodes[-1]
     check_says(cluster.nodes[0].verb("verify"), "the replica on node 3", "replaced 1")
-    wait_until(lambda: "rebuild data=" in node.said(), SETTLE_SECONDS, "the rebuild")
-    wait_until(lambda: "ready" in node.said().split("rebuild data=")[1], SETTLE_SECONDS, "a start")
-    cluster.wait_healthy()
+    wait_rebuilt(cluster)
     check(Path(node.data, "damaged.1/store").is_dir(), "the old files are gone")
     check_says(node.verb("verify"), "replaced 0")
 
