@@ -85,9 +85,10 @@ class Member(Server):
     def verb_json(self, verb: str) -> Any:
         return json.loads(self.verb(verb, "--json"))
 
-    def wait_said(self, text: str) -> None:
+    def wait_said(self, text: str, after: str = "") -> None:
         def has_said() -> bool:
-            return text in Path(self.output).read_text(errors="replace")
+            log = Path(self.output).read_text(errors="replace")
+            return after in log and text in log[log.index(after) :]
 
         wait_until(has_said, SETTLE_SECONDS, f"node {self.number} says {text!r}")
 

@@ -153,14 +153,10 @@ def damaged(count, prefixes=("",)):
 
 
 def wait_rebuilt(cluster):
-    """The last node closes its connections and its port for that, so only its log can be asked."""
+    """The last node closes its port to rebuild itself. Until its next start, only its log tells."""
     node = cluster.nodes[-1]
-    node.wait_said("rebuild data=")
-
-    def has_started():
-        return "ready listen=" in Path(node.output).read_text().partition("rebuild data=")[2]
-
-    wait_until(has_started, SETTLE_SECONDS, "a start")
+    node.wait_said("store_damaged")
+    node.wait_said("ready listen=", after="rebuild data=")
     cluster.wait_healthy()
 
 
