@@ -3,7 +3,13 @@
 import os
 from collections.abc import Iterator
 
+import redis
 from celery import Celery, signals
+
+# When Python collects the connection of a failed attempt to reconnect, Debian's kombu 5.2 takes
+# that for the end of the present one, and never asks for a task again. It does so with Redis too,
+# and kombu 5.4 has mended it. A socket closes itself when it is collected.
+del redis.Connection.__del__
 
 app = Celery("queue_celery", broker=os.environ["REDIS_URL"])
 # The worker's own node may be down while it runs a task, so a task leaves its mark in a file.
