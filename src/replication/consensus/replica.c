@@ -424,7 +424,13 @@ void replica_receive(struct replica *r,
     if (m->type == ENGINE_APPEND) {
         r->elector = m->term >= r->term ? 0 : r->elector;
         r->append_connection = peers_link(r->peers, replica_node(m->peer))->connection;
-        r->leader_commit = m->append.commit;
+        /*
+         * Spooled entries name only themselves as committed, however far the leader is ahead. So
+         * the hint falls only with a new term, before which a recovery may have dropped entries.
+         */
+        uint64_t known = m->term == r->leader_commit_term ? r->leader_commit : 0;
+        r->leader_commit = MAX(known, m->append.commit);
+        r->leader_commit_term = m->term;
         struct engine_message fits = *m;
         bool is_taken = m->append.count > 0 && replica_takes_entries(r, payload_bytes(m));
         fits.append.count = is_taken && !outruns_apply(r, m) ? fitting_count(r, m) : 0;

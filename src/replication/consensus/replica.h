@@ -363,7 +363,7 @@ bool replica_can_ask_index(const struct replica *r);
 uint64_t replica_leader_round_trip_ms(const struct replica *r);
 /* Makes a follower hear of the next commits at once, instead of with the next append. */
 void replica_subscribe_to_commits(struct replica *r);
-/* Returns true if the last append has named a commit index beyond this log. */
+/* Returns true if the leader has named a commit index beyond this log. */
 bool replica_lacks_entries(const struct replica *r);
 /* Returns true while some link of this node is full, which slows commits down. */
 bool replica_is_congested(const struct replica *r);

@@ -225,7 +225,8 @@ struct replica {
     uint64_t batch_fragment;      /* batch of the newest fragment */
     uint64_t batch_crowded;       /* last full batch that this group added to */
     uint64_t index_commit;
-    uint64_t leader_commit;      /* as in the last append; only a hint */
+    uint64_t leader_commit;      /* the highest that appends have named; only a hint */
+    uint64_t leader_commit_term; /* the term of those appends */
     uint64_t index_commit_noted; /* newest commit index recorded in the log */
     uint64_t index_applied;
     uint64_t index_arrived;      /* first entry for replica_tell_arrivals, or 0 */

@@ -190,6 +190,25 @@ TEST(the_stream_leaves_entries_to_a_spool_until_that_is_silent)
     end(KIB);
 }
 
+TEST(a_follower_that_gets_a_spool_knows_that_it_lacks_entries)
+{
+    begin(1);
+    struct replica *r = leader->replica;
+    uint64_t prev = replica_applied(r);
+    uint64_t prev_term = replica_applied_entry(r, prev).term;
+    replica_set_full(slow->replica, true);
+    propose_values(2, KIB);
+    world_calm(w);
+    CHECK(replica_lacks_entries(slow->replica));
+    replica_send_committed(r, replica_id(slow->replica), prev, prev_term, NULL, 0);
+    world_settle(w);
+    CHECK(replica_lacks_entries(slow->replica));
+    replica_set_full(slow->replica, false);
+    world_calm(w);
+    CHECK(!replica_lacks_entries(slow->replica));
+    world_destroy(w);
+}
+
 TEST(a_queue_of_other_groups_holds_back_large_writes_for_a_while)
 {
     begin(1);
