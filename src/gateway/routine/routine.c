@@ -86,9 +86,9 @@ static void routine_destroy(struct routine *routine)
     mem_free(routine);
 }
 
-void routines_deinit(struct routines *all)
+void routines_unwind(struct routines *all)
 {
-    if (all->env == NULL) {
+    if (all == NULL || all->env == NULL) {
         return;
     }
     all->is_stopped = true;
@@ -96,6 +96,14 @@ void routines_deinit(struct routines *all)
         routine_destroy(routine_of(link));
     }
     ensure(all->count == 0);
+}
+
+void routines_deinit(struct routines *all)
+{
+    if (all->env == NULL) {
+        return;
+    }
+    routines_unwind(all);
     services_each(s, all) {
         if (s->service->deinit != NULL) {
             s->service->deinit(s->state);

@@ -154,7 +154,12 @@ void routines_init(struct routines *all, struct channels *channels);
 void routines_register(struct routines *all, const struct service *service, void *state);
 /* Stops all timers, for a clean shutdown. */
 void routines_stop(struct routines *all);
-/* Frees memory and does nothing else. The router must be gone. Accepts a struct of zeros. */
+/*
+ * Runs all routines to their end, with each wait cut short. What they read must still be there, but
+ * the router must be gone. Accepts NULL, and a struct of zeros.
+ */
+void routines_unwind(struct routines *all);
+/* Does the same, and frees the services. Accepts a struct of zeros. */
 void routines_deinit(struct routines *all);
 /* Returns the state of a service. A routine may pass through the functions of several. */
 void *routine_state(const struct routine *routine, const struct service *service);

@@ -102,6 +102,8 @@ void server_deinit(struct server *s)
     list_drain(link, &s->inquiries) {
         session_of(link)->front->destroy(session_of(link));
     }
+    /* A routine whose wait is cut short may still read the users on its way out. */
+    routines_unwind(s->options.routines);
     omap_deinit(&s->by_id);
     server_remote_deinit(s);
     list_drain(link, &s->free_requests) {

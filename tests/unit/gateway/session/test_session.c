@@ -145,3 +145,25 @@ TEST(a_released_session_lasts_until_its_last_request)
     CHECK(has_got("closed||"));
     stop();
 }
+
+static bool had_users;
+
+static void sleep_and_read_users(struct routine *routine)
+{
+    CHECK(!routine_sleep(routine, 1000));
+    had_users = users_default(&server.acl.users) != NULL;
+}
+
+TEST(routines_end_before_the_users_are_freed)
+{
+    start();
+    struct routines routines = {&below.env.base, .router = below.router};
+    routines_init(&routines, NULL);
+    server.options.routines = &routines;
+    (void)routine_start(&routines, sleep_and_read_users, 0);
+    fake_env_advance(&below.env, 1);
+    routines_stop(&routines);
+    stop();
+    routines_deinit(&routines);
+    CHECK(had_users);
+}

@@ -66,6 +66,11 @@ void routine_cancel(struct routine_request *r)
     preparing = r == preparing ? NULL : preparing;
 }
 
+void routines_unwind(struct routines *all)
+{
+    (void)all;
+}
+
 bool routine_submit(struct routines *all, struct routine_request *r, void (*run)(struct routine *))
 {
     (void)all, (void)r, (void)run;
