@@ -379,6 +379,7 @@ uint64_t node_applied_entries(void *owner);
 /* Learns of damage that an earlier start has found. Call it before the store opens. */
 void node_scrub_recall(struct node *node);
 void node_scrub_flush(struct node *node);
+uint64_t node_scrub_snapshot_bytes(void *cluster, uint32_t group);
 
 /* node_locks.c */
 void node_locks_create(struct node *node);

@@ -171,6 +171,19 @@ static void avoid_damage(struct node *node, uint64_t now_us)
     store_hold_compactions(&node->store, now_us < own->held_until_us);
 }
 
+uint64_t node_scrub_snapshot_bytes(void *cluster, uint32_t group)
+{
+    const struct cluster *c = cluster;
+    uint64_t most = 0;
+    for (unsigned i = 0; group < c->map->group_count && i < c->map->groups[group].count; i++) {
+        struct snapshot_progress progress;
+        if (cluster_map_progress(c, c->map->groups[group].replicas[i].node, group, &progress)) {
+            most = MAX(most, progress.bytes);
+        }
+    }
+    return most;
+}
+
 void node_scrub_flush(struct node *node)
 {
     uint64_t now_us = env_now_us(node->env);

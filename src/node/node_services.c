@@ -65,6 +65,8 @@ void node_services_create(struct node *node)
                   .cuts = node->cuts,
                   .groups = node->groups,
                   .held = &node->held,
+                  .snapshot_bytes = node_scrub_snapshot_bytes,
+                  .owner = c,
                   .interval_ms = node->options.config.scrub_interval_ms,
                   .chunk_bytes =
                       (uint32_t)MIN(node->options.snapshot_chunk_bytes, CUT_CHUNK_BYTES_MAX)},

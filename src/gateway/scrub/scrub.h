@@ -13,9 +13,12 @@ struct gateway_scrub {
     struct cuts *cuts;
     const struct router_group *groups;
     const struct group_set *held; /* the groups that have a replica here */
-    uint64_t interval_ms;         /* With 0, only DOUGONG VERIFY starts a scrub. */
-    uint32_t chunk_bytes;         /* 0 selects the default */
-    uint64_t compared_bytes;      /* by this node as a leader; the owner only reads this */
+    /* Returns how much has arrived of the group's snapshot that has got furthest; 0 for none. */
+    uint64_t (*snapshot_bytes)(void *owner, uint32_t group);
+    void *owner;
+    uint64_t interval_ms;    /* With 0, only DOUGONG VERIFY starts a scrub. */
+    uint32_t chunk_bytes;    /* 0 selects the default */
+    uint64_t compared_bytes; /* by this node as a leader; the owner only reads this */
     /* private */
     struct scrub_step *step; /* NULL unless the routine runs */
     uint64_t start_us;

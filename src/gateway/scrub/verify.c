@@ -118,9 +118,10 @@ static const char *word_of(const struct report *r, uint64_t order)
 
 static void write_row(struct routine *routine, uint32_t group, struct report r, uint64_t order)
 {
+    const struct gateway_scrub *g = routine_state(routine, &scrub_service);
     struct buf *out = &routine->out;
     bool has_begun = r.state.order >= order;
-    resp_write_map(out, routine->resp, 9);
+    resp_write_map(out, routine->resp, 10);
     resp_field_integer(out, "order", (int64_t)order);
     resp_field_integer(out, "group", group);
     resp_field_text(out, "state", word_of(&r, order));
@@ -128,6 +129,7 @@ static void write_row(struct routine *routine, uint32_t group, struct report r, 
     resp_field_integer(out, "bytes", (int64_t)r.bytes);
     resp_field_integer(out, "awaited_node", r.awaited_node);
     resp_field_integer(out, "awaited_entries", (int64_t)r.awaited_entries);
+    resp_field_integer(out, "snapshot_bytes", (int64_t)g->snapshot_bytes(g->owner, group));
     resp_field_integer(out, "replaced", has_begun ? r.state.replaced : 0);
     resp_field_integer(out, "replaced_node", replica_node(r.state.outvoted));
 }

@@ -82,13 +82,21 @@ static void count_group(struct watch *w, struct bytes row, int64_t group)
     }
 }
 
-/* A replica that gets entries, but no faster than they are written, makes no progress. */
+/*
+ * A replica that gets entries, but no faster than they are written, makes no progress. Nor does a
+ * snapshot that only begins again. Snapshots take turns, so that of any group counts.
+ */
 static void note_catching_up(struct watch *w, struct bytes row, int64_t group)
 {
     int64_t entries = show_number(row, "awaited_entries");
     int64_t *fewest = &w->awaited_entries[group];
     if (entries > 0 && (*fewest == 0 || entries < *fewest)) {
         *fewest = entries;
+        w->moving_ms = ask_now_ms();
+    }
+    int64_t bytes = show_number(row, "snapshot_bytes");
+    if (bytes > w->copied_bytes[group]) {
+        w->copied_bytes[group] = bytes;
         w->moving_ms = ask_now_ms();
     }
 }
@@ -115,38 +123,22 @@ static enum status look(struct order_watch *base)
     return s != STATUS_OK || w->seen.groups > 0 ? s : ask_refuse_reply(a, ask_current(a));
 }
 
-static bool is_filling(struct asker *a, uint32_t group)
+/* An old replica is filled too if it needs a snapshot, of which the map knows nothing. */
+static bool is_filling(const struct watch *w)
 {
+    uint32_t group = (uint32_t)w->seen.late_group;
     struct map *map = NULL;
     bool is_so = false;
-    if (query_map(a, &map) == STATUS_OK && group < map->group_count) {
+    if (query_map(w->base.asker, &map) == STATUS_OK && group < map->group_count) {
         const struct map_group *row = &map->groups[group];
         for (const struct map_replica *r = row->replicas; r < row->replicas + row->count; r++) {
             const struct map_node *node = map_node(map, r->node);
-            is_so = is_so || (map_is_filling(r) && node->health == MAP_UP && !node->is_full);
+            bool is_fed = map_is_filling(r) ||
+                          (r->node == w->seen.awaited_node && w->copied_bytes[group] > 0);
+            is_so = is_so || (is_fed && node->health == MAP_UP && !node->is_full);
         }
     }
     map_destroy(map);
-    return is_so;
-}
-
-/* Copies take turns, so that of any group counts. One that only begins again does not. */
-static bool has_copied_more(struct watch *w)
-{
-    struct asker *a = w->base.asker;
-    struct question q = {.words = {"DOUGONG", "MOVES"}, .timeout_ms = ORDER_TIMEOUT_MS};
-    bool is_so = false;
-    if (query_ask_any(a, &q) != STATUS_OK) {
-        return false;
-    }
-    for (struct bytes row, rows = a->rest; resp_reply_take(&rows, &row);) {
-        int64_t group = show_number(row, "group");
-        int64_t bytes = show_number(row, "bytes");
-        if (group >= 0 && group <= LIMIT_GROUPS && bytes > w->copied_bytes[group]) {
-            w->copied_bytes[group] = bytes;
-            is_so = true;
-        }
-    }
     return is_so;
 }
 
@@ -155,13 +147,10 @@ static bool has_copied_more(struct watch *w)
  * entries that pile up during a long snapshot take long to dwindle, so patience grows with the
  * wait.
  */
-static bool awaits_filling(struct watch *w)
+static bool awaits_filling(const struct watch *w)
 {
-    if (!is_filling(w->base.asker, (uint32_t)w->seen.late_group)) {
-        return false;
-    }
-    w->moving_ms = has_copied_more(w) ? ask_now_ms() : w->moving_ms;
-    return ask_now_ms() < w->moving_ms + MAX(CATCH_UP_MS, w->moving_ms - w->began_ms);
+    return ask_now_ms() < w->moving_ms + MAX(CATCH_UP_MS, w->moving_ms - w->began_ms) &&
+           is_filling(w);
 }
 
 static enum status conclude(struct watch *w)

@@ -6,8 +6,8 @@ import subprocess
 
 import helpers  # noqa: F401
 from distant import Distant
-from lib import check_eq, die_with_parent, long, run, wait_until
-from load import Load
+from lib import check, check_eq, die_with_parent, long, run, wait_until
+from load import Load, info
 from members import SETTLE_SECONDS, Dataset, check_says
 
 SOURCES = "src/gateway/scrub/", "src/program/verbs/scrub.c"
@@ -106,6 +106,19 @@ def test_a_slow_snapshot_is_waited_for():
 
         wait_until(has_snapshot, SETTLE_SECONDS, "the snapshot")
         check_says(verify(asked, 0), "are equal", "replaced 0")
+
+
+@long(*SOURCES)
+def test_a_voter_that_returns_and_needs_a_slow_snapshot():
+    """DOUGONG MOVES does not list this snapshot. It takes 48 s, of which the tool would wait 30."""
+    with Distant(3, 1, ["--buffer-memory", "16mb"]) as cluster:
+        asked, slow = started(cluster)
+        slow.stop()
+        Dataset(asked, 600, 10_000)  # The leader keeps only 4 MiB for an absent member.
+        slow_down(cluster, slow, 1)
+        slow.start()
+        check_says(verify(asked, 0), "are equal", "replaced 0")
+        check(info(slow)["snapshots_taken"] > 0, "it has got a snapshot")
 
 
 @long(*SOURCES)
