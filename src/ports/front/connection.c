@@ -497,6 +497,7 @@ static void on_drained(struct env_conn *conn)
     struct connection *c = conn->owner;
     c->is_sending = false;
     c->is_stuck = false;
+    c->stuck_bytes = 0; /* The next write may leave a rest of the same size. */
     connection_hurry(c);
     c->sending_bytes = 0;
     c->session.client.active_us = env_now_us(c->front->env);

@@ -99,6 +99,30 @@ TEST(nothing_is_read_ahead_of_a_slow_reader)
     scene_stop(&s);
 }
 
+/* Writes of one size leave rests of one size, though the client takes each of them whole. */
+TEST(a_steady_reader_is_not_stuck)
+{
+    struct scene s;
+    struct caller a;
+    scene_start(&s);
+    s.net.piece_bytes = 16 * KIB;
+    caller_start(&a, &s);
+    write_without_reading(&a, 1000);
+    for (unsigned i = 0; i < 30; i++) {
+        uint64_t writes = s.below.stats.socket_writes;
+        env_conn_resume(a.conn);
+        while (s.below.stats.socket_writes == writes && fake_net_step(&s.net)) {
+        }
+        env_conn_pause(a.conn);
+        pass(&s, 4 * STEP_MS);
+        CHECK(last_connection(&s)->input.size <= LIMIT_INPUT_AHEAD_BYTES + 16 * KIB);
+    }
+    env_conn_resume(a.conn);
+    settle(&s);
+    caller_leave(&a);
+    scene_stop(&s);
+}
+
 TEST(above_the_budget_the_largest_is_told_and_closed)
 {
     struct scene s;
