@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """What one client asks for never kills, freezes or bloats a node, and no reply that was due is lost."""
 
+import re
 import socket
 import threading
 import time
@@ -107,8 +108,8 @@ def test_large_replies_behind_a_write_all_come():
 
 def test_deep_pipeline_of_large_replies():
     server = Server().start()
-    with server.client() as client:
-        client.call("SET", "k", b"x" * (1100 * 1024))
+    watcher = server.client()
+    watcher.call("SET", "k", b"x" * (1100 * 1024))
     s = socket.create_connection(("127.0.0.1", server.port))
     request = Client.encode("GET", "k") * 2000
 
@@ -128,7 +129,11 @@ def test_deep_pipeline_of_large_replies():
         part = s.recv(4 * MIB)
         check(part, "replies flow")
         got += len(part)
-    check(server.memory_bytes() - before < 40 * MIB, "the input is not bounded")
+    waiting = max(map(int, re.findall(rb"qbuf=(\d+)", watcher.call("CLIENT", "LIST"))))
+    check(waiting < 2 * MIB, f"{waiting} bytes of input wait, beyond LIMIT_INPUT_AHEAD_BYTES")
+    # Requests and replies take 34 MiB by their limits, and the allocator some more.
+    grown = server.memory_bytes() - before
+    check(grown < 48 * MIB, f"the node has grown by {grown} bytes")
     s.close()
     check_eq(server.stop(), 0, "exit status")
 
