@@ -131,9 +131,8 @@ def test_deep_pipeline_of_large_replies():
         got += len(part)
     waiting = max(map(int, re.findall(rb"qbuf=(\d+)", watcher.call("CLIENT", "LIST"))))
     check(waiting < 2 * MIB, f"{waiting} bytes of input wait, beyond LIMIT_INPUT_AHEAD_BYTES")
-    # Requests and replies take 34 MiB by their limits, and the allocator some more.
     grown = server.memory_bytes() - before
-    check(grown < 48 * MIB, f"the node has grown by {grown} bytes")
+    check(grown < 40 * MIB, f"the node has grown by {grown} bytes")
     s.close()
     check_eq(server.stop(), 0, "exit status")
 
