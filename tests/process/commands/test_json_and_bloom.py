@@ -112,7 +112,9 @@ def test_replies():
 
 def test_limits_change_nothing():
     deep = "[" * 128 + "]" * 128
-    with fresh_client() as client:
+    # Each replica works up to a limit before it refuses, so three would compete for the cores.
+    node = Server().start()
+    with node.client(60) as client:
         check_eq(client.call("JSON.SET", "d", "$", deep), "OK", "128 levels")
         client.call("JSON.SET", "wide", "$", [0] * 3000)
         for words, start in [
@@ -134,6 +136,7 @@ def test_limits_change_nothing():
         check_eq(client.call("BF.EXISTS", "f", "new"), 0, "the filter")
         check_eq(client.call("JSON.GET", "d"), deep.encode(), "the document")
         check_eq(client.call("JSON.DEBUG", "MEMORY", "wide"), 6001, "the other one")
+    check_eq(node.stop(), 0, "exit status")
 
 
 def test_transactions_scripts_and_types_over_all_groups():
