@@ -110,6 +110,7 @@ void router_wait_for_leader(struct router *r, struct router_batch *b)
     void_transmission(b);
     if (goes_back(b)) {
         reached("router: reads put back");
+        subrequest_of(b->subrequests.next)->request->pipeline->depth_max = ROUTER_DEPTH_MIN;
         router_pipeline_return(r, b);
         batch_release(r, b);
         return;

@@ -26,6 +26,8 @@
 #define ROUTER_RUN_READS_MIN 16u
 #define ROUTER_RUN_READS_FIRST 512u
 #define ROUTER_RUN_READS_MAX LIMIT_PIPELINE_COMMANDS
+/* When reads are put back, depth_max drops to this. Further requests would only wait in memory. */
+#define ROUTER_DEPTH_MIN 1024u
 /* A pipeline's first span may have this many speculative reads, and later ones up to MAX. */
 #define ROUTER_SPAN_CREDIT_FIRST 128u
 #define ROUTER_SPAN_CREDIT_MAX 1024u

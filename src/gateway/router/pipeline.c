@@ -9,6 +9,7 @@ void router_pipeline_init(struct router_pipeline *pipeline)
 {
     *pipeline =
         (struct router_pipeline){.reads_max = ROUTER_RUN_READS_FIRST, .bytes_max = UINT64_MAX};
+    pipeline->depth_max = LIMIT_PIPELINE_COMMANDS;
     pipeline->span.credit = ROUTER_SPAN_CREDIT_FIRST;
     pipeline->joined_max = ROUND_JOINED_MAX;
     list_init(&pipeline->queue);

@@ -93,6 +93,7 @@ struct router_pipeline {
     uint32_t deferred;    /* queued reads without a subrequest. Invariant: at least `riders`. */
     uint32_t riders;      /* So many at the front may run with the last read that started. */
     uint32_t reads_max;   /* most reads in the next run */
+    uint32_t depth_max;   /* most unanswered requests; the owner adds one with each reply */
     uint32_t groups_seen; /* The queue was last routed when there were so many groups. */
     uint64_t loose_last;  /* the last router_request.loose_number */
     uint32_t holds;       /* No round starts while it has any. */

@@ -76,6 +76,7 @@ void session_request_release(struct session_request *r)
     ensure_slow(list_is_empty(&r->audited));
     session->request_count--;
     session->input_bytes -= r->input_bytes;
+    session->pipeline.depth_max = MIN(session->pipeline.depth_max + 1, LIMIT_PIPELINE_COMMANDS);
     r->input_bytes = 0;
     session->note_bytes -= r->note.size;
     if (session->pubsub.confirmation == r) {

@@ -213,7 +213,7 @@ static inline bool session_is_ready(const struct session *session)
 {
     enum await cause = session->wait.cause;
     return !session->client.must_close && !session->is_closing && !session->server->is_stopping &&
-           session->request_count < LIMIT_PIPELINE_COMMANDS &&
+           session->request_count < session->pipeline.depth_max &&
            session->input_bytes + session->multi.memory_in_txn < session->pipeline.bytes_max &&
            (cause == AWAIT_NOTHING || (cause == AWAIT_PLACE && session_is_in_place(session, 0)));
 }

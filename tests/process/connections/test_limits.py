@@ -120,8 +120,8 @@ def test_deep_pipeline_of_large_replies():
         except OSError:
             pass
 
-    threading.Thread(target=send, daemon=True).start()
     before = server.memory_bytes()
+    threading.Thread(target=send, daemon=True).start()
     s.settimeout(20)
     end = time.monotonic() + sample_or_all(2, 6)
     got = 0

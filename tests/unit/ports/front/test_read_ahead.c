@@ -123,6 +123,33 @@ TEST(a_steady_reader_is_not_stuck)
     scene_stop(&s);
 }
 
+/* A read is put back when replies are large. Commands behind it would only take memory. */
+TEST(fewer_commands_start_after_a_read_is_put_back)
+{
+    struct scene s;
+    struct caller a;
+    scene_start(&s);
+    caller_start(&a, &s);
+    say(&a, "GET b\r\n");
+    answer_here(&s.below, 1, SHARD_FULL, NULL);
+    pass(&s, STEP_MS);
+    answer_here(&s.below, 1, SHARD_DONE, "$-1\r\n");
+    for (unsigned i = 0; i < 100; i++) {
+        say(&a, "PING\r\n");
+    }
+    for (unsigned i = 0; i < 1000; i++) {
+        say(&a, "GET b\r\nGET c\r\n");
+    }
+    CHECK_EQ(last_session(&s)->request_count, 1024u + 1 + 100); /* Each reply has added one. */
+    fake_net_reset(a.conn);
+    settle(&s);
+    pass(&s, FRONT_RESET_GRACE_MS);
+    answer_here(&s.below, 1, SHARD_DONE, "$-1\r\n");
+    fake_env_forget(&s.below.env);
+    caller_leave(&a);
+    scene_stop(&s);
+}
+
 TEST(above_the_budget_the_largest_is_told_and_closed)
 {
     struct scene s;
