@@ -132,7 +132,10 @@ def run(part: Part, limit: float, folder: str = "") -> Verdict:
                     stdin=subprocess.DEVNULL,
                     stdout=output,
                     stderr=subprocess.STDOUT,
-                    process_group=0,
+                    # Linux divides the cores equally among sessions (autogroup in sched(7)).
+                    # Within one, a part gets only its threads' share beside a test at scale.
+                    start_new_session=part.starts_nodes,
+                    process_group=None if part.starts_nodes else 0,
                 )
                 _running.add(child.pid)
         except OSError as error:

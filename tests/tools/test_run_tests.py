@@ -97,6 +97,12 @@ def test_parts_with_nodes_never_share_ports():
         check_eq(schedule_of(*parts)[1], 0, "exit status")
 
 
+def test_a_part_with_nodes_has_its_own_share_of_the_cores():
+    argv = [sys.executable, "-c", "import os; print(os.getsid(0) == os.getpid())"]
+    parts = [Part("p", argv, starts_nodes=has, has_closing_line=False) for has in (True, False)]
+    check_eq([v.lines for v in schedule_of(*parts)[0]], [["True"], ["False"]], "leads a session")
+
+
 def test_ci_runs_everything_in_turns_and_a_change_at_once():
     candidates = [changes.Candidate(f"t{i}", 1 + i % 3, [f"src/{i}/"]) for i in range(60)]
     turns = [changes.choose(candidates, {}, turn, 48) for turn in range(5)]
