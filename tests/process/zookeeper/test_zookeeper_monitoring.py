@@ -49,6 +49,10 @@ def mntr(port: int) -> dict[str, str]:
     return dict(re.findall(r"(?m)^zk_(\w+)\t(.+)$", zk.word(port, "mntr")))
 
 
+def members_of(port: int) -> list[str]:
+    return re.findall(r"server\.(\d)", zk.word(port, "conf"))
+
+
 def has(figures: dict[str, str], **wanted: object) -> bool:
     return all(figures.get(name) == str(value) for name, value in wanted.items())
 
@@ -185,7 +189,8 @@ def test_more_nodes_than_voters() -> None:
     for port in ports:
         wait_until(lambda: has(mntr(port), global_sessions=1), WAIT_SECONDS, "the session")
         check_says(zk.word(port, "dump"), "\t/a\n")
-        check_eq(re.findall(r"server\.(\d)", zk.word(port, "conf")), [*"456"], "the members")
+        # A node that has just joined takes the others for members until it has met them.
+        wait_until(lambda: members_of(port) == [*"456"], WAIT_SECONDS, "the members")
     cluster.nodes[4].process.send_signal(signal.SIGSTOP)
     await_ensemble(ports[::2], synced_followers=0)
 
