@@ -132,8 +132,8 @@ def run(part: Part, limit: float, folder: str = "") -> Verdict:
                     stdin=subprocess.DEVNULL,
                     stdout=output,
                     stderr=subprocess.STDOUT,
-                    # Linux divides the cores equally among sessions (autogroup in sched(7)).
-                    # Within one, a part gets only its threads' share beside a test at scale.
+                    # Linux divides the cores equally among process sessions (see autogroup in
+                    # sched(7)). Within one, a small part would starve beside a test at scale.
                     start_new_session=part.starts_nodes,
                     process_group=None if part.starts_nodes else 0,
                 )
