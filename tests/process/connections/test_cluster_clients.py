@@ -213,10 +213,22 @@ def test_settings_of_tls_reach_only_the_siblings() -> None:
     tls_port = free_port()
     ours.origin += ["--tls-port", str(tls_port), *node_files("node")]
     start([ours, theirs])
-    with ours.client() as admin:
-        reply = say(admin, "CONFIG SET tls-cert-file /nowhere")
-        check(reply.startswith("ERR CONFIG SET failed") and "/nowhere" in reply, reply)
-        check_eq(say(admin, "CONFIG SET tls-auth-clients no"), "OK", "CONFIG SET")
+    siblings: dict[int, Client] = {}
+
+    def has_both() -> bool:
+        client = ours.client()
+        siblings[say(client, "CLIENT ID") // IDS_PER_NODE] = client
+        return len(siblings) == 2
+
+    wait_until(has_both, START_SECONDS, "a connection to each sibling")
+    admin, other = siblings.values()
+    reply = say(admin, "CONFIG SET tls-cert-file /nowhere")
+    check(reply.startswith("ERR CONFIG SET failed") and "/nowhere" in reply, reply)
+    # A sibling that has missed a change gets no new connections, and catches up by itself after a
+    # second. So only an older connection shows whether the reply has waited for that sibling.
+    for value in ("no", "optional", "no"):
+        check_eq(say(admin, f"CONFIG SET tls-auth-clients {value}"), "OK", "CONFIG SET")
+        check_eq(say(other, "CONFIG GET tls-auth-clients")[1], value.encode(), "the sibling")
     served: set[int] = set()
 
     def both_take_a_stranger() -> bool:
