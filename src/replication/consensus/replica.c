@@ -456,8 +456,11 @@ void replica_receive(struct replica *r,
     }
     if (m->type == ENGINE_APPEND_RESULT && m->append_result.rejected != 0) {
         unsigned at = replica_find_follower(r, m->peer);
-        if (at < r->follower_count && r->followers[at].copied == m->append_result.rejected) {
-            r->followers[at].lacks_copied = true;
+        if (at < r->follower_count) {
+            struct follower *f = &r->followers[at];
+            uint64_t last = m->append_result.last_index;
+            f->lacks_copied |= f->copied == m->append_result.rejected;
+            f->missing = m->term == r->term && last <= f->sent ? last + 1 : 0;
         }
     }
     if (m->type == ENGINE_VOTE) {

@@ -86,6 +86,7 @@ struct follower {
     uint64_t acknowledged;
     uint64_t flight_bytes; /* weight of the entries between these two */
     uint64_t named;        /* last entry that was sent without its payload */
+    uint64_t missing;      /* first entry that it lacked at its last rejection, or 0 */
     uint64_t refused;      /* No later entry is sent until this one is acknowledged. */
     uint64_t regained;     /* Unless this is 0, it bounds the flight since a refusal. */
     uint64_t anchor_index; /* an acknowledged entry, which may have left the memory since */

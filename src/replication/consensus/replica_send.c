@@ -21,8 +21,7 @@
  * groups.
  */
 #define SENT_QUEUES 2u
-/* A group may exceed the queue's limit by as much again for each such wait, so that none starves.
- */
+/* A group may exceed the queue's limit by as much again for each such wait, so none starves. */
 #define OVERDRAFT_MS 500u
 /* The flight covers the queue, the network and the follower's sync. */
 #define FLIGHT_WINDOWS 4u
@@ -374,21 +373,20 @@ static void send_heartbeats(struct replica *r,
 
 /*
  * A stream goes back on one connection only if the follower has refused entries. It may do so
- * again, so it gets a single one until it has taken that.
+ * again, so it gets none behind the first of them until it has taken that. The stream may go back
+ * further, to entries that the follower has yet to sync. Their acknowledgement shows no room.
  */
 static void restart_stream(struct follower *f, uint64_t index)
 {
-    if (index < f->sent && f->refused != index + 1) {
+    uint64_t refused = index < f->sent || index < f->missing ? MAX(index + 1, f->missing) : 0;
+    if (index < f->sent && f->refused != refused) {
         reached("consensus: entries are sent again");
     }
-    if (index < f->sent) {
-        f->regained = FLIGHT_BYTES_REFUSED;
-    }
-    f->refused = index < f->sent ? index + 1 : 0;
+    f->regained = index < f->sent ? FLIGHT_BYTES_REFUSED : f->regained;
+    f->refused = refused;
     f->sent = index;
     f->acknowledged = 0;
-    f->anchor_index = 0;
-    f->anchor_term = 0;
+    f->anchor_index = f->anchor_term = 0;
     f->named = 0;
     f->flight_bytes = 0;
 }

@@ -8,6 +8,7 @@ static struct node *leader;
 static struct node *slow;
 static struct node *third;
 static uint64_t payload_bytes; /* that were sent to the slow follower */
+static uint64_t highest_sent;  /* index of an entry, to the same */
 static unsigned rejections;
 static unsigned read_rounds;
 
@@ -22,6 +23,7 @@ static void note_sent(struct node *from, uint32_t to, struct bytes message)
     if (message_decode(message, &route, &m, &entries) == STATUS_OK) {
         rejections += m.type == ENGINE_APPEND_RESULT && m.append_result.rejected != 0;
         uint32_t count = m.type == ENGINE_APPEND && to == slow->number ? m.append.count : 0;
+        highest_sent = MAX(highest_sent, count > 0 ? m.append.prev_index + count : 0);
         for (const struct engine_entry *e = entries.items; count > 0; e++, count--) {
             payload_bytes += e->payload.data != NULL ? e->payload.size : 0;
         }
@@ -135,6 +137,35 @@ TEST(a_follower_that_refuses_entries_is_not_flooded)
     CHECK_EQ(payload_bytes, 3 * VALUE_BYTES);
     replica_set_full(slow->replica, false);
     end(6 * VALUE_BYTES);
+}
+
+static void deliver_all(void)
+{
+    while (w->packet_count > 0) {
+        deliver(w, 0);
+    }
+}
+
+/* The stream goes back to the last acknowledgement, which here lies before the refused entry. */
+TEST(a_late_sync_is_not_taken_for_the_end_of_a_refusal)
+{
+    begin(1);
+    propose_values(1, KIB);
+    deliver_all();
+    replica_set_full(slow->replica, true);
+    uint64_t refused = replica_last_index(leader->replica) + 1;
+    propose_values(3, KIB);
+    deliver_all();
+    highest_sent = 0;
+    world_advance(w, HEARTBEAT_MS);
+    deliver_all();
+    CHECK(rejections > 0);
+    world_calm(w);
+    CHECK_EQ(highest_sent, refused);
+    replica_set_full(slow->replica, false);
+    world_calm(w);
+    CHECK_EQ(replica_applied(slow->replica), refused + 2);
+    world_destroy(w);
 }
 
 static bool lacks_memory(const void *owner)
